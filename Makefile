@@ -45,8 +45,12 @@ STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(C
         docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-tls bench-consistency bench-versioning bench-failover bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-gocloud s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test cluster-test clean build exact ladder bench-coded
 
+# "##@" begins a group of targets, and "##" describes one.
 help:
-	@sed -n 's/^## //p' $(MAKEFILE_LIST)
+	@awk 'sub(/^##@ /, "") { print (groups++ ? "\n" : "") $$0 ":" } \
+	      sub(/^## /, "") { print ($$1 ~ /:$$/ ? "  " : "      ") $$0 }' $(MAKEFILE_LIST)
+
+##@ Every day
 
 ## check: check formatting, run vet, the linters and the unit tests
 check: fmt vet lint unit
@@ -71,35 +75,20 @@ unit:
 build:
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(STAMP)' -o $(BIN)/ ./cmd/apus ./cmd/apus-conform
 
-## cross: vet the portable packages for macOS and Windows, and build apus and apus-conform for them in out/cross
-.PHONY: cross portable
-PLATFORMS ?= darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
-PORTABLE  := ./cmd/aio/... ./cmd/apus ./cmd/apus-conform ./impl/host/memory ./impl/host/real
-cross:
-	for p in $(PLATFORMS); do \
-	  export GOOS=$${p%/*} GOARCH=$${p#*/} CGO_ENABLED=0; \
-	  $(GO) vet $(PORTABLE); \
-	  $(GO) build -ldflags '$(STAMP)' -o $(OUT)/cross/$$GOOS-$$GOARCH/ ./cmd/apus ./cmd/apus-conform; \
-	done
+## aio: start an all-in-one cluster on loopback
+aio: build
+	$(BIN)/apus aio
 
-## portable: test, on Linux, the host that macOS and Windows use
-portable:
-	$(GO) test -short -tags portable ./cmd/aio/aiotest ./cmd/internal/mc ./impl/host/memory ./impl/host/real
-	$(GO) test -short -tags portable -run 'Portable|OneNode' ./cmd/aio ./cmd/apus
+## test: run everything that must pass before a change is merged
+test:
+	ci/test
 
-## aio-image: build the container image apus-aio, which replaces MinIO's in tests
-.PHONY: aio-image
-aio-image: build
-	ci/package/aio/rootfs $(BIN)
-	docker build -t apus-aio --target with-shell -f ci/package/aio/Dockerfile $(BIN)
+##@ Simulation
 
 # The simulator is linked against a Go runtime that takes all its randomness from
 # the seed (sim/engine). The modified files are generated from the local GOROOT
 # into $(OUT).
 include sim/engine/engine.mk
-
-# The number of seeds that make sim and make test run: about two minutes on two cores.
-FIXED_SEEDS := 40
 
 ## sim: run the seeds that make test requires, or SEEDS seeds, or fresh seeds for the duration FOR;
 ## FIRST is the first seed (1, or random with FOR); exit 1 on a violation
@@ -146,19 +135,35 @@ timeline-test: $(SIM)
 	TRACE_OUT='$(CURDIR)/out/timeline/hostile.html' $(GO) test -count=1 -run TestHostileText ./sim/trace
 	cd ci/browser && $(GO) test -count=1 .
 
+## mutate: mutation testing: run the simulator and unit tests on MUTANTS (100) mutants chosen by MUTATE_SEED (1)
+mutate: $(SIM)
+	$(SIM) mutate --mutants $(MUTANTS) --seed $(MUTATE_SEED)
+
+##@ Further tests
+
+## test-long: run all Go tests at full length, including those of e2e, interop and docker-test that make test skips
+test-long:
+	ci/test long
+
+## race: run the unit tests and a cluster under load with the race detector
+.PHONY: race
+race:
+	GO='$(GO)' ci/race
+
+## fuzz: run every fuzz test for FUZZTIME (30s)
+fuzz:
+	ci/fuzz
+
+## portable: test, on Linux, the host that macOS and Windows use
+portable:
+	$(GO) test -short -tags portable ./cmd/aio/aiotest ./cmd/internal/mc ./impl/host/memory ./impl/host/real
+	$(GO) test -short -tags portable -run 'Portable|OneNode' ./cmd/aio ./cmd/apus
+
 ## console-test: test the web console in Chromium, also with an OIDC provider; the screenshots are in out/console
 .PHONY: console-test bench-console
 console-test: build
 	ci/debian 'make console-test' chromium fonts-dejavu-core fonts-inter
 	cd ci/browser && APUS='$(CURDIR)/$(BIN)/apus' $(GO) test -count=1 ./console $(ARGS)
-
-## bench-console: compare the time for a page of a bucket with 100,000 objects and of one with 1,000
-bench-console:
-	$(GO) test -run '^$$' -bench Browse -benchtime 3s -timeout 1h ./impl/console
-
-## mutate: mutation testing: run the simulator and unit tests on MUTANTS (100) mutants chosen by MUTATE_SEED (1)
-mutate: $(SIM)
-	$(SIM) mutate --mutants $(MUTANTS) --seed $(MUTATE_SEED)
 
 ## conformance: run the Swift and S3 conformance suites against a cluster on loopback
 conformance: build
@@ -177,13 +182,19 @@ e2e:
 reloads:
 	APUS_RELOADS=$(RELOADS) $(GO) test -count=1 -timeout 30m -v -run TestReloadsUnderLoad ./ci/e2e
 
+## races: run every S3 race test RACES (100) times on real processes with two proxies, and five times as often in the simulator; up to an hour
+races: $(SIM)
+	$(SIM) run --scenario races --seeds $(RACES)
+	ci/interop/install
+	ci/interop/run $(GO) test -count=1 -timeout 40m -v -run '^TestRaces$$' ./ci/interop -race-rounds $(RACES)
+
 ## monitoring: test the alert rules and the dashboard, also with a real Prometheus
 monitoring:
 	ci/monitoring/install
 	$(GO) test -count=1 ./ci/monitoring
 	APUS_PROMETHEUS=yes $(GO) test -count=1 -run TestAlert -v ./ci/e2e
 
-## upgrade: test a rolling upgrade under load from the commit FROM (227eb18, version 1) to this one
+## upgrade: test a rolling upgrade under load from the commit FROM (227eb18, release 0.1) to this one
 upgrade:
 	ci/upgrade '$(FROM)'
 
@@ -197,9 +208,7 @@ chart-test: build
 	ci/debian 'make chart-test' attr busybox-static ca-certificates memcached rsync
 	cd ci/kubernetes && $(GO) test -count=1 -timeout 20m -v ./...
 
-## aio: start an all-in-one cluster on loopback
-aio: build
-	$(BIN)/apus aio
+##@ Benchmarks
 
 ## bench: benchmark PUT and GET through a cluster on loopback
 bench: build
@@ -249,37 +258,9 @@ bench-scale: build
 	ci/debian 'make bench-scale' memcached
 	$(GO) run ./ci/bench/scale $(ARGS)
 
-## bench-compare: compare the Go benchmarks of the hot paths with those of the commit BASE (ab1e2cc2, the last release)
+## bench-compare: compare the Go benchmarks of the hot paths with those of the commit BASE (ab1e2cc2, release 0.2)
 bench-compare:
 	GO='$(GO)' OUT='$(OUT)' ci/bench/compare '$(BASE)' $(ARGS)
-
-## interop: test rings, disks and clusters shared with Python Swift
-interop:
-	ci/interop/install
-	ci/interop/run $(GO) test -count=1 -timeout 20m -v ./ci/interop -mixed-sharders
-
-## openstack: test with real OpenStack services on loopback, such as Keystone
-openstack: build
-	ci/openstack/install
-	APUS_OPENSTACK=yes $(GO) test -count=1 -timeout 30m -v ./ci/openstack/...
-
-## deployments: test the configurations that OpenStack-Ansible, swift-operator, puppet-swift and DevStack generate, as root, for example
-## make deployments CHECKOUTS=~/src; ci/deployments/run lists the repositories that it needs there
-deployments:
-	@[ -n "$(CHECKOUTS)" ] || { echo 'make deployments needs a directory of checkouts: make deployments CHECKOUTS=DIR'; exit 2; }
-	ci/deployments/install
-	ci/deployments/run '$(CHECKOUTS)' $(ARGS)
-
-## takeover: migrate a Python Swift cluster to apus node by node under load, including a rollback
-takeover:
-	ci/interop/install
-	ci/interop/run $(GO) test -count=1 -timeout 20m -v -run '^TestTakeover$$' ./ci/interop -whole-takeover
-
-## races: run every S3 race test RACES (100) times on real processes with two proxies, and five times as often in the simulator; up to an hour
-races: $(SIM)
-	$(SIM) run --scenario races --seeds $(RACES)
-	ci/interop/install
-	ci/interop/run $(GO) test -count=1 -timeout 40m -v -run '^TestRaces$$' ./ci/interop -race-rounds $(RACES)
 
 ## bench-object: benchmark the object server against Python Swift's; fails if it is less than five times as fast
 bench-object:
@@ -306,6 +287,34 @@ bench-ec:
 	$(GO) run ./ci/bench/cluster --erasure-coding isa_l_rs_vand
 	MEASURE=1 ci/interop/run $(GO) test -count=1 -v -run TestErasureCodeSpeed ./ci/interop
 
+## bench-console: compare the time for a page of a bucket with 100,000 objects and of one with 1,000
+bench-console:
+	$(GO) test -run '^$$' -bench Browse -benchtime 3s -timeout 1h ./impl/console
+
+##@ Compatibility with Swift and OpenStack
+
+## interop: test rings, disks and clusters shared with Python Swift
+interop:
+	ci/interop/install
+	ci/interop/run $(GO) test -count=1 -timeout 20m -v ./ci/interop -mixed-sharders
+
+## openstack: test with real OpenStack services on loopback, such as Keystone
+openstack: build
+	ci/openstack/install
+	APUS_OPENSTACK=yes $(GO) test -count=1 -timeout 30m -v ./ci/openstack/...
+
+## deployments: test the configurations that OpenStack-Ansible, swift-operator, puppet-swift and DevStack generate, as root, for example
+## make deployments CHECKOUTS=~/src; ci/deployments/run lists the repositories that it needs there
+deployments:
+	@[ -n "$(CHECKOUTS)" ] || { echo 'make deployments needs a directory of checkouts: make deployments CHECKOUTS=DIR'; exit 2; }
+	ci/deployments/install
+	ci/deployments/run '$(CHECKOUTS)' $(ARGS)
+
+## takeover: migrate a Python Swift cluster to apus node by node under load, including a rollback
+takeover:
+	ci/interop/install
+	ci/interop/run $(GO) test -count=1 -timeout 20m -v -run '^TestTakeover$$' ./ci/interop -whole-takeover
+
 ## functional: run Swift's functional tests from a checkout of openstack/swift, for example
 ## make functional UPSTREAM=~/src/swift; TESTS="file.py::Class …" runs some of them,
 ## AUTH=keystone authenticates with Debian's Keystone, and ENCRYPT=yes encrypts objects
@@ -315,6 +324,13 @@ functional: build
 	[ '$(AUTH)' != keystone ] || ci/openstack/install
 	$(GO) build -o $(OUT)/functional ./ci/functional
 	AUTH='$(AUTH)' ENCRYPT='$(ENCRYPT)' ci/functional/run '$(UPSTREAM)' $(TESTS)
+
+## probe: run Swift's probe tests from a checkout of openstack/swift against apus, as root, for example
+## make probe UPSTREAM=~/src/swift; TESTS="test_object_handoff.py …" runs some of them
+probe: build
+	UPSTREAM='$(UPSTREAM)' UPSTREAMS='$(UPSTREAMS)' ci/probe/run $(TESTS)
+
+##@ Compatibility with S3
 
 ## s3-clients: test common S3 tools and SDKs against a fresh cluster
 s3-clients: build
@@ -338,27 +354,27 @@ s3-tests: build
 	@[ -n "$(S3TESTS)" ] || { echo 'make s3-tests needs a checkout of ceph/s3-tests: make s3-tests S3TESTS=DIR'; exit 2; }
 	SUITE='$(SUITE)' ci/s3tests/run '$(S3TESTS)' $(ARGS)
 
-## probe: run Swift's probe tests from a checkout of openstack/swift against apus, as root, for example
-## make probe UPSTREAM=~/src/swift; TESTS="test_object_handoff.py …" runs some of them
-probe: build
-	UPSTREAM='$(UPSTREAM)' UPSTREAMS='$(UPSTREAMS)' ci/probe/run $(TESTS)
+##@ Packages and images
 
-## test: run everything that must pass before a change is merged
-test:
-	ci/test
+## aio-image: build the container image apus-aio, which replaces MinIO's in tests
+.PHONY: aio-image
+aio-image: build
+	ci/package/aio/rootfs $(BIN)
+	docker build -t apus-aio --target with-shell -f ci/package/aio/Dockerfile $(BIN)
 
-## test-long: run all Go tests at full length, including those of e2e, interop and docker-test that make test skips
-test-long:
-	ci/test long
+# The number of seeds that make sim and make test run: about two minutes on two cores.
+FIXED_SEEDS := 40
 
-## race: run the unit tests and a cluster under load with the race detector
-.PHONY: race
-race:
-	GO='$(GO)' ci/race
-
-## fuzz: run every fuzz test for FUZZTIME (30s)
-fuzz:
-	ci/fuzz
+## cross: vet the portable packages for macOS and Windows, and build apus and apus-conform for them in out/cross
+.PHONY: cross portable
+PLATFORMS ?= darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
+PORTABLE  := ./cmd/aio/... ./cmd/apus ./cmd/apus-conform ./impl/host/memory ./impl/host/real
+cross:
+	for p in $(PLATFORMS); do \
+	  export GOOS=$${p%/*} GOARCH=$${p#*/} CGO_ENABLED=0; \
+	  $(GO) vet $(PORTABLE); \
+	  $(GO) build -ldflags '$(STAMP)' -o $(OUT)/cross/$$GOOS-$$GOARCH/ ./cmd/apus ./cmd/apus-conform; \
+	done
 
 ## install: install programs, systemd units, manual pages and sample configuration under PREFIX (/usr/local) in DESTDIR
 install: build $(SIM)
