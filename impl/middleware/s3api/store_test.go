@@ -2,7 +2,6 @@ package s3api
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"strconv"
 	"strings"
@@ -151,9 +150,6 @@ func (w *world) cluster(ctx context.Context, req *web.Request) *web.Response {
 	}
 	if !p.IsObject() {
 		resp := w.Store.Serve(ctx, req)
-		if p.IsContainer() && req.Method == http.MethodGet {
-			return w.withISODates(resp)
-		}
 		if v := w.account.Get(locksSysmeta); v != "" && p.IsAccount() {
 			resp.Header.Set(locksSysmeta, v)
 		}
@@ -299,24 +295,4 @@ func (w *world) fails(code, method, path, body string, header ...string) {
 	if got := w.s3(method, path, body, header...); !strings.Contains(got.Body, "<Code>"+code+"</Code>") {
 		w.t.Errorf("%s %s %v: %d %s, want %s", method, path, header, got.Status, got.Body, code)
 	}
-}
-
-// withISODates converts the times in a listing to Swift's format.
-func (w *world) withISODates(resp *web.Response) *web.Response {
-	text, err := resp.ReadAll(1 << 20)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	var rows []map[string]any
-	_ = json.Unmarshal(text, &rows) // leaves rows nil if this is not a listing
-	for _, row := range rows {
-		at, _ := row["last_modified"].(string)
-		if stamp, err := swift.ParseTimestamp(at); err == nil {
-			row["last_modified"] = stamp.ISO()
-		}
-	}
-	if rows != nil {
-		text, _ = json.Marshal(rows)
-	}
-	return &web.Response{Status: resp.Status, Header: resp.Header, Body: web.Slice(text), ContentLength: int64(len(text))}
 }

@@ -276,9 +276,10 @@ func (s *Store) list(req *web.Request, container string) *web.Response {
 		if !strings.Contains(kind, parameter) && (o.Data != "" || !strings.Contains(hash, ";")) {
 			continue
 		}
+		written, _ := swift.ParseTimestamp(o.Header.Get("X-Timestamp"))
 		items = append(items, map[string]any{
 			"name": name, "bytes": len(o.Data), "hash": hash, "content_type": kind,
-			"last_modified": o.Header.Get("X-Timestamp"),
+			"last_modified": written.ISO(),
 		})
 	}
 	return listing(items, reverse, limit)

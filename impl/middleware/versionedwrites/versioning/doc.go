@@ -38,7 +38,7 @@
 //
 //   - A write can get 503 if versioning is first enabled during it, and an upload also if the bucket's
 //     Object Lock changes.
-//   - A listing can show a new version before the link leads to it.
+//   - A listing of versions finishes the last write of a key whose rows disagree (latest.go).
 //   - Proxies of earlier releases use no record, so the limits below apply while any of them serves c.
 //
 // # Limits in eventually consistent policies
@@ -46,6 +46,8 @@
 // Without a record, a key is spread over a link, versions and rows, and has no single commit point. That
 // leaves these interleavings, which docs/known-issues.md summarizes for users.
 //
+//   - A version without a link is listed as the latest, beside the current one, until the key is
+//     written again or a day has passed. Its write may be in progress, or may have failed.
 //   - An upload that is in progress when versioning is enabled can be overwritten by a later write
 //     without becoming a version.
 //   - A container update that is still queued in async_pending appears in no listing. If that

@@ -43,23 +43,18 @@ func (f *filter) listing(ctx context.Context, req *web.Request, resp *web.Respon
 		resp.Header.Set(listingformats.KeepHeader, "true")
 		return replaceBody(resp, encodeListing(items))
 	}
-	current := map[string]entry{}
+	if all {
+		return f.listVersions(ctx, req, resp, path, page{items: items, hidden: hidden})
+	}
 	for _, e := range items {
 		name, account := showLink(e, hidden)
-		if name == "" {
-			continue
-		}
-		if object, id, ok := splitVersionName(name); ok && !all {
+		if object, id, ok := splitVersionName(name); ok {
 			if req.Meta.S3Versioning {
 				e["last_modified"] = id.ISO() // a link that was moved is newer than its version
 			}
 			p := swift.Path{Account: account, Container: path.Container, Object: object}
 			e["symlink_path"] = swift.QuotePath("/v1"+p.String()) + "?version-id=" + id.Internal()
 		}
-		current[name] = e
-	}
-	if all {
-		return f.listVersions(ctx, req, resp, path, page{items: items, current: current, hidden: hidden})
 	}
 	return replaceBody(resp, encodeListing(items))
 }
@@ -94,9 +89,10 @@ func showLink(e entry, hidden string) (name, account string) {
 
 // page is one page of a version listing under construction.
 type page struct {
-	items   []entry          // entries of the client's container
-	current map[string]entry // the items that are links, by version name
-	hidden  string           // the versions container
+	items   []entry             // entries of the client's container
+	current map[string]entry    // the items that are links, by version name
+	hidden  string              // the versions container
+	views   map[string]*keyView // of the objects that have versions on the page
 	// older is the object named by marker and version_marker. The page shows only its versions
 	// that are older than version_marker.
 	older string
@@ -138,8 +134,17 @@ func (f *filter) listVersions(ctx context.Context, req *web.Request, resp *web.R
 			p.prefix = clientQuery.Get("prefix")
 		}
 	}
-	reverse := config.Truth(clientQuery.Get("reverse"))
-	items := sortAndLimit(p.merge(versions, reverse), reverse, parseLimit(clientQuery.Get("limit"), f.limits.ContainerListingLimit))
+	reverse, limit := config.Truth(clientQuery.Get("reverse")), parseLimit(clientQuery.Get("limit"), f.limits.ContainerListingLimit)
+	keys := summarize(p.items, versions, p.hidden)
+	if len(keys) > 0 {
+		keys[0].partial = keys[0].key == clientQuery.Get("marker")
+	}
+	var errResp *web.Response
+	bucket := &objectRequest{filter: f, req: req, version: "v1", path: path, hidden: p.hidden}
+	if p.views, errResp = bucket.viewKeys(ctx, p.within(keys, reverse, limit)); errResp != nil {
+		return errResp
+	}
+	items := sortAndLimit(p.merge(versions, reverse), reverse, limit)
 	resp.Header.Set(listingformats.KeepHeader, "true")
 	return replaceBody(resp, encodeListing(items))
 }
@@ -177,11 +182,30 @@ func versionsRange(clientQuery url.Values) (q url.Values, older, problem string)
 	return q, older, ""
 }
 
+// within removes the objects after the last item of a full page. Their links have not been read, and the page has no room for them.
+func (p *page) within(keys []keyRows, reverse bool, limit int) []keyRows {
+	if len(p.items) < max(limit, 1) {
+		return keys
+	}
+	last := p.items[len(p.items)-1].key()
+	return slices.DeleteFunc(keys, func(k keyRows) bool { return k.key != last && (k.key > last) != reverse })
+}
+
+// outdated reports whether an item is not what the view of its object shows.
+func (p *page) outdated(item entry) bool {
+	v, listed := p.views[item.key()], currentOfRow(item, p.hidden)
+	if v == nil || listed.plain {
+		return v != nil && !v.shown.plain
+	}
+	return !v.shown.linksTo(listed.id)
+}
+
 // merge returns all entries of the page, unsorted: unversioned objects, versions,
 // subdirectories, and links whose versions were not listed, most likely because they are new.
 func (p *page) merge(versions []entry, reverse bool) []entry {
 	var out, dirs []entry
-	alive, seen := map[string]bool{}, map[string]bool{}
+	seen := map[string]bool{}
+	p.current = map[string]entry{}
 	addDir := func(name string) {
 		if !seen[name] {
 			seen[name] = true
@@ -189,18 +213,19 @@ func (p *page) merge(versions []entry, reverse bool) []entry {
 		}
 	}
 	for _, e := range p.items {
-		switch name, isObject := e["name"].(string); {
-		case !isObject:
+		switch version, _ := linkTarget(e, p.hidden); {
+		case e["name"] == nil:
 			addDir(e.text("subdir"))
-		case e["version_symlink"] == nil:
+		case p.outdated(e):
+		case version == "":
 			e["version_id"], e["is_latest"] = nullVersion, true
 			out = append(out, e)
-			alive[name] = true
 		default:
-			alive[name] = true
+			showLink(e, p.hidden)
+			p.current[version] = e
 		}
 	}
-	deleted := p.latestDeleteMarkers(versions, alive, reverse)
+	deleted := p.latestDeleteMarkers(versions, reverse)
 	listed := map[string]bool{}
 	for _, e := range versions {
 		name, isObject := e["name"].(string)
@@ -209,13 +234,13 @@ func (p *page) merge(versions []entry, reverse bool) []entry {
 			addDir(dir)
 			continue
 		}
-		object, id, ok := parseVersionName(name)
-		if !ok {
+		object, id, _ := splitVersionName(name)
+		if p.views[object] == nil {
 			continue
 		}
-		e["is_latest"] = p.current[name] != nil || deleted[object] == name
-		e["name"], e["version_id"] = object, id
-		e.takeNull(id)
+		e["is_latest"] = p.views[object].latest(id, isMarkerType(e.text("content_type"))) || deleted[object] == name
+		e["name"], e["version_id"] = object, id.Internal()
+		e.takeNull(id.Internal())
 		listed[name] = true
 		out = append(out, e)
 	}
@@ -224,12 +249,16 @@ func (p *page) merge(versions []entry, reverse bool) []entry {
 
 // latestDeleteMarkers returns the name of the newest delete marker of each object that does
 // not currently exist.
-func (p *page) latestDeleteMarkers(versions []entry, alive map[string]bool, reverse bool) map[string]string {
+func (p *page) latestDeleteMarkers(versions []entry, reverse bool) map[string]string {
 	newest := map[string]string{}
 	for _, e := range versions {
 		name := e.text("name")
-		object, _, ok := parseVersionName(name)
-		if !ok || !isMarkerType(e.text("content_type")) || alive[object] || object == p.older && !reverse {
+		object, id, _ := splitVersionName(name)
+		v := p.views[object]
+		if v == nil || !v.shown.absent() || !isMarkerType(e.text("content_type")) {
+			continue
+		}
+		if v.pending(id) || v.deleted(id) || object == p.older && !reverse {
 			continue
 		}
 		if have := newest[object]; have == "" || name < have {

@@ -26,6 +26,7 @@ type s3Listing struct {
 	// resumed is the name in the versions container after which the marker's key continues; empty
 	// if the listing begins after that key.
 	resumed string
+	views   map[string]*keyView
 	out     []entry
 }
 
@@ -78,7 +79,7 @@ func (l *s3Listing) resume(ctx context.Context, after string) *web.Response {
 	keyRows := l.list(l.path.Container, l.marker, "", 1)
 	var cur currentState
 	if row := keyRows.peek(ctx); row.key() == l.marker {
-		cur = l.currentOfRow(row)
+		cur = currentOfRow(row, l.hidden)
 		l.names.page = slices.Insert(l.names.page, 0, row)
 	}
 	id, err := swift.ParseTimestamp(after)
@@ -162,20 +163,27 @@ func (l *s3Listing) skipGroup(ctx context.Context, list *rowIterator, group, sto
 	}
 }
 
-// currentOfRow interprets a row of the client's container, which showLink has not changed yet.
-func (l *s3Listing) currentOfRow(row entry) currentState {
-	if name, _ := linkTarget(row, l.hidden); name != "" {
-		if _, id, ok := splitVersionName(name); ok {
-			return currentState{linked: true, id: id}
-		}
+// viewOf returns the view of the key whose rows are next in the versions container. It also gets those of the keys
+// that follow on the page, as far as the rows of both containers are buffered.
+func (l *s3Listing) viewOf(ctx context.Context, key string, resumed bool) (_ *keyView, errResp *web.Response) {
+	if l.views[key] == nil {
+		rows := l.versions.page[:min(len(l.versions.page), l.limit-len(l.out))]
+		keys := slices.DeleteFunc(summarize(l.names.page, rows, l.hidden), func(k keyRows) bool {
+			unread := !l.names.done && k.key > max(l.names.marker, key)
+			return unread || l.group(k.key) != ""
+		})
+		keys[0].partial = resumed
+		l.views, errResp = l.viewKeys(ctx, keys)
 	}
-	return currentState{plain: true}
+	return l.views[key], errResp
 }
 
 // keyListing is the state of an s3Listing within one key.
 type keyListing struct {
-	cur     currentState
+	keyView
 	resumed bool
+	// older reports that the page has a version of the key that is not pending.
+	older bool
 	// link is the row of a link whose version has not been listed yet.
 	link entry
 	// null is the id of the null version, once it is known.
@@ -186,22 +194,35 @@ type keyListing struct {
 func (l *s3Listing) listKey(ctx context.Context, key string) *web.Response {
 	l.path.Object = key
 	k := &keyListing{resumed: l.resumed != "" && strings.HasPrefix(l.resumed, versionPrefix(key))}
+	var row entry
 	if l.nextKey(ctx, l.names) == key {
-		row := l.names.peek(ctx)
+		row = l.names.peek(ctx)
+		k.shown = currentOfRow(row, l.hidden)
+	}
+	listed := k.shown
+	if l.nextKey(ctx, l.versions) == key {
+		view, errResp := l.viewOf(ctx, key, k.resumed)
+		if errResp != nil {
+			return errResp
+		}
+		k.keyView = *view
+	}
+	if row != nil {
 		l.names.pop()
-		k.cur = l.currentOfRow(row)
-		switch {
-		case k.cur.plain && !k.resumed:
-			row["version_id"], row["is_latest"] = nullVersion, true
-			l.out = append(l.out, row)
-		case k.cur.linked && (!k.resumed || versionName(key, k.cur.id) > l.resumed):
+	}
+	switch {
+	case k.shown.plain && !k.resumed:
+		row["version_id"], row["is_latest"] = nullVersion, true
+		l.out = append(l.out, row)
+	case listed.linked && k.shown.linksTo(listed.id):
+		if !k.resumed || versionName(key, listed.id) > l.resumed {
 			k.link = row
 		}
 	}
-	for start := len(l.out); len(l.out) < l.limit && l.nextKey(ctx, l.versions) == key; {
+	for len(l.out) < l.limit && l.nextKey(ctx, l.versions) == key {
 		row := l.versions.peek(ctx)
 		l.versions.pop()
-		if errResp := l.listVersion(ctx, k, row, len(l.out) == start); errResp != nil {
+		if errResp := l.listVersion(ctx, k, row); errResp != nil {
 			return errResp
 		}
 	}
@@ -209,33 +230,45 @@ func (l *s3Listing) listKey(ctx context.Context, key string) *web.Response {
 	return nil
 }
 
-// listVersion lists a row of the versions container, the first of its key on this page or a later one.
-func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry, first bool) *web.Response {
-	name := row.key()
-	_, id, _ := splitVersionName(name)
-	if k.cur.linksTo(id) {
+// isLatest reports whether the key's next row is listed as the latest.
+func (l *s3Listing) isLatest(ctx context.Context, k *keyListing, row entry, id swift.Timestamp) (bool, *web.Response) {
+	switch marker := isMarkerType(row.text("content_type")); {
+	case k.latest(id, marker):
+		return true, nil
+	case !k.shown.absent(), !marker:
+		return false, nil
+	case k.older || !k.resumed:
+		return !k.older, nil
+	}
+	top := l.list(l.hidden, versionPrefix(l.path.Object), "", 1)
+	first := top.peek(ctx)
+	return first.key() == row.key(), top.errResp
+}
+
+// listVersion lists a row of the versions container.
+func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry) *web.Response {
+	_, id, _ := splitVersionName(row.key())
+	switch {
+	case k.deleted(id):
+		return nil
+	case k.shown.linksTo(id):
 		k.link = nil
-	} else if k.cur.id.After(id) {
+	case k.shown.id.After(id):
 		l.listLink(k)
 	}
-	latest := k.cur.linksTo(id)
-	if first && k.cur.absent() && isMarkerType(row.text("content_type")) {
-		if latest = true; k.resumed {
-			top := l.list(l.hidden, versionPrefix(l.path.Object), "", 1)
-			if latest = top.peek(ctx).key() == name; top.errResp != nil {
-				return top.errResp
-			}
-		}
+	latest, errResp := l.isLatest(ctx, k, row, id)
+	if errResp != nil {
+		return errResp
 	}
 	null := row.takeNull(id.Internal())
-	if null && k.null.IsZero() && !k.cur.plain {
+	if null && k.null.IsZero() && !k.shown.plain {
 		// The key's null version may be a row that this page has not seen.
 		if k.null = id; k.resumed || k.link != nil || l.mayHaveOlderNull() {
 			stored, errResp := l.listNulls(ctx)
 			if errResp != nil {
 				return errResp
 			}
-			if k.null, errResp = l.chooseNull(ctx, k.cur, stored); errResp != nil {
+			if k.null, errResp = l.chooseNull(ctx, k.shown, stored); errResp != nil {
 				return errResp
 			}
 		}
@@ -247,6 +280,7 @@ func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry, f
 		null = false
 	}
 	l.add(row, id, latest)
+	k.older = k.older || !k.pending(id)
 	if null {
 		row["version_id"] = nullVersion
 	}
@@ -293,7 +327,7 @@ func (l *s3Listing) mayHaveOlderNull() bool {
 func (l *s3Listing) listLink(k *keyListing) {
 	if k.link != nil {
 		showLink(k.link, l.hidden)
-		l.add(k.link, k.cur.id, true)
+		l.add(k.link, k.shown.id, true)
 		k.link = nil
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"apus/impl/config"
@@ -46,9 +47,23 @@ func newUntrackedFixture(t *testing.T) *fixture {
 	t.Helper()
 	clock := filtertest.NewClock(1_000_000_000)
 	w := &fixture{Store: archivetest.New(clock, "c", "other"), t: t}
-	w.build(clock, w.Store)
+	w.build(clock, withTombstones(w.Store))
 	w.do(201, "POST", "c", "", "X-Versions-Enabled", "true")
 	return w
+}
+
+// withTombstones makes a store report when an object was deleted, as object servers do.
+func withTombstones(store web.Handler) web.Handler {
+	var deleted sync.Map
+	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		resp := store.Serve(ctx, req)
+		if at := req.Header.Get("X-Timestamp"); req.Method == http.MethodDelete && at != "" && resp.Status < 500 {
+			deleted.Store(req.Path, at)
+		} else if at, ok := deleted.Load(req.Path); ok && resp.Status == http.StatusNotFound {
+			resp.Header.Set(swift.BackendTimestamp, at.(string))
+		}
+		return resp
+	})
 }
 
 // build puts the versioning and symlink filters in front of a store.
@@ -191,7 +206,7 @@ func TestListings(t *testing.T) {
 	w.wantList("versions&limit=2", A2, A1)
 	w.wantList("versions&prefix=b", B1)
 	w.wantList("versions&delimiter=/", A2, A1, "b/", D2, D1)
-	w.wantList("versions&path=&prefix=b", "b/1 "+b1+" t/x 1") // path selects among the objects, prefix among their versions
+	w.wantList("versions&path=&prefix=b", B1) // path selects among the objects, prefix among their versions
 	w.wantList("versions&marker=a", B1, D2, D1)
 	w.wantList("versions&marker=a&version_marker="+a2, A1, B1, D2, D1)
 	w.wantList("versions&marker=d&version_marker=null", D2, D1)

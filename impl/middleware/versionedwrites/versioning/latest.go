@@ -1,0 +1,162 @@
+package versioning
+
+import (
+	"time"
+
+	"apus/impl/swift"
+)
+
+// Clients delete the versions that a listing calls noncurrent, so it must not say that of one that is current or about to be.
+// A listing reads the bucket first and the versions container second, and a write changes them one after the other.
+// Where the rows of a key agree, they decide which version is the latest. Where they do not, the key itself does.
+// This file has the rules, and latest_read.go the reads.
+
+const (
+	// maxUploadTime is the default of the object servers' max_upload_time. A version ID is the time at which its upload began.
+	maxUploadTime = 24 * time.Hour
+	// usualWriteTime is the age up to which a version is likely to belong to a write in progress.
+	usualWriteTime = 10 * time.Second
+)
+
+// keyRows summarizes the rows that a listing has read for a key with versions.
+type keyRows struct {
+	key string
+	// listed is the row in the bucket. Its timestamps include POSTs.
+	listed currentState
+	// top is the ID of the newest row in the versions container.
+	top         swift.Timestamp
+	topIsMarker bool
+	// partial reports that the listing resumes within the key, which may have newer rows.
+	partial bool
+}
+
+// agree reports whether the rows are those of a key that nobody is writing.
+func (k *keyRows) agree(strong bool, now time.Time) bool {
+	age := now.Sub(k.top.Time())
+	switch {
+	case k.listed.linked:
+		return k.listed.id == k.top || k.partial && k.listed.id.After(k.top)
+	case k.listed.plain: // without a record, a POST can date the row after an upload in progress
+		return k.listed.id.After(k.top) && (strong || age > maxUploadTime)
+	}
+	// An upload may have followed the first read. Without a record, the DELETE after it can still be refused.
+	// A marker that is not the newest row can then also be current.
+	settled := age > usualWriteTime && !k.partial
+	return k.topIsMarker && (strong || settled)
+}
+
+// reachedBy reports whether a state of the key is that of the newest row or a later one.
+func (k *keyRows) reachedBy(actual currentState) bool {
+	return !actual.id.Before(k.top) && (!actual.absent() || k.topIsMarker)
+}
+
+// keyView says how the rows of a key are listed.
+type keyView struct {
+	// shown is the state that the listing shows, and actual the one that has been read from the key, if any.
+	shown, actual currentState
+	// Versions after pendingAfter are about to be current, unless their writes fail. It is zero if there can be none.
+	pendingAfter swift.Timestamp
+	// Versions after deletedAfter have been deleted since their rows were read. It is zero if that is not known.
+	deletedAfter swift.Timestamp
+}
+
+// view returns the view of rows that do not agree. actual has been read after them, and newest after that: it is the ID
+// of the key's newest row, or zero if there is none.
+func (k *keyRows) view(actual currentState, newest swift.Timestamp, strong bool, now time.Time) keyView {
+	if k.listed.modified.Ticks() > actual.modified.Ticks() && !strong { // the object may be only on handoff nodes
+		actual = k.listed
+	}
+	v := keyView{shown: actual, actual: actual}
+	if !k.partial && k.lacks(actual, newest) { // so all listed versions are noncurrent, and an earlier state is safe to show
+		if v.shown = k.listed; !k.listed.id.After(k.top) {
+			v.shown = currentState{linked: true, id: k.top}
+		}
+	} else if newest.Before(k.top) {
+		v.deletedAfter = swift.NewTimestamp(newest.Ticks(), newest.Offset()+1)
+	}
+	if !strong {
+		v.pendingAfter = pendingAfter(actual, now)
+	}
+	return v
+}
+
+// lacks reports whether the current version or delete marker is in none of the rows.
+func (k *keyRows) lacks(actual currentState, newest swift.Timestamp) bool {
+	switch {
+	case actual.plain:
+		return !k.listed.plain
+	case actual.linked:
+		return actual.id.After(k.top)
+	}
+	return newest.After(k.top) && actual.id.After(k.top)
+}
+
+// pendingAfter returns the ID after which a write without a record can still make its version current.
+func pendingAfter(cur currentState, now time.Time) swift.Timestamp {
+	last := cur.written
+	if cur.linked && last.IsMovedLink() { // a write that loses to it repairs the link
+		last = cur.id
+	}
+	return swift.NewTimestamp(max(last.Ticks(), swift.TimestampOf(now.Add(-maxUploadTime)).Ticks()), 0)
+}
+
+// pending reports whether a version may be about to be current.
+func (v *keyView) pending(id swift.Timestamp) bool {
+	return !v.pendingAfter.IsZero() && id.After(v.pendingAfter)
+}
+
+// deleted reports whether a version's row is out of date.
+func (v *keyView) deleted(id swift.Timestamp) bool {
+	return !v.deletedAfter.IsZero() && id.After(v.deletedAfter) && !v.shown.linksTo(id)
+}
+
+// latest reports whether a version or delete marker is current or about to be. Each API has a further rule for the
+// markers of a key without an object.
+func (v *keyView) latest(id swift.Timestamp, marker bool) bool {
+	switch {
+	case v.shown.linksTo(id), v.pending(id):
+		return true
+	case v.actual.id != id:
+		return false
+	case v.actual.plain: // this is its copy, which stands in for a missing row
+		return !v.shown.plain
+	}
+	return marker // its DELETE has removed the link, so any newer row is that of a failed write
+}
+
+// currentOfRow interprets a row of the bucket, which showLink has not changed yet. hidden is the versions container.
+func currentOfRow(row entry, hidden string) currentState {
+	cur := currentState{plain: true}
+	if t, err := time.Parse("2006-01-02T15:04:05", row.text("last_modified")); err == nil {
+		cur.id, cur.modified = swift.TimestampOf(t), swift.TimestampOf(t)
+	}
+	name, _ := linkTarget(row, hidden)
+	if _, id, ok := splitVersionName(name); ok {
+		cur.plain, cur.linked, cur.id = false, true, id
+	}
+	cur.written = cur.id
+	return cur
+}
+
+// summarize returns the keys that have rows in versions. names are the bucket's rows for at least those keys.
+func summarize(names, versions []entry, hidden string) (keys []keyRows) {
+	rows := make(map[string]entry, len(names))
+	for _, row := range names {
+		rows[row.text("name")] = row
+	}
+	for _, row := range versions {
+		key, id, ok := splitVersionName(row.text("name"))
+		if !ok {
+			continue
+		}
+		if len(keys) == 0 || keys[len(keys)-1].key != key {
+			if keys = append(keys, keyRows{key: key}); rows[key] != nil {
+				keys[len(keys)-1].listed = currentOfRow(rows[key], hidden)
+			}
+		}
+		if k := &keys[len(keys)-1]; id.After(k.top) { // the listing may be reversed
+			k.top, k.topIsMarker = id, isMarkerType(row.text("content_type"))
+		}
+	}
+	return keys
+}
