@@ -183,3 +183,16 @@ const BackendNewTombstone = "X-Backend-New-Tombstone"
 func SetPolicyIndex(h http.Header, index int) {
 	h[BackendStoragePolicyIndex] = []string{strconv.Itoa(index)}
 }
+
+// The values of BackendUseReserve. A write that frees no space leaves half of the reserve to those that do.
+const (
+	WholeReserve = "true"
+	HalfReserve  = "half"
+)
+
+// UseReserve sets BackendUseReserve, unless part is empty.
+func UseReserve(h http.Header, part string) {
+	if part != "" {
+		h.Set(BackendUseReserve, part)
+	}
+}

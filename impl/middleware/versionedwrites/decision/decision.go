@@ -132,6 +132,8 @@ const (
 	Superseded
 	// ClockBehind means that the last write is dated too far ahead of the clock.
 	ClockBehind
+	// CannotCopy is not returned by Decide. Its caller has failed to get the space for a copy, with Outcome.Err.
+	CannotCopy
 )
 
 // Refuses reports whether the operation changes nothing because of an error.
@@ -184,10 +186,8 @@ func (e Effect) HasRow() bool {
 	return e.Action != "" && e.Action != Verify && e.Action != Discard && e.Action != Settings
 }
 
-// NeedsSpace reports whether a full disk can refuse the effect.
-func (e Effect) NeedsSpace() bool {
-	return e.Action != Verify && e.Action != Erase && e.Action != Discard
-}
+// Copies reports whether the effect stores the data of another object.
+func (e Effect) Copies() bool { return e.Action == Copy || e.Action == Archive || e.Action == Resave }
 
 // Decide returns the outcome of an operation that commits at now.
 func Decide(k Key, op Op, now time.Time) Outcome {

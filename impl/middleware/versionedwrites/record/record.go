@@ -203,7 +203,7 @@ func (s *Store) effects(ctx context.Context, of Subject, r *record) (effects []d
 var errUnknown = errors.New("the outcome of the commit is unknown")
 
 // swap replaces the record base, and returns the new one.
-func (s *Store) swap(ctx context.Context, of Subject, base *record, token string, effects []decision.Effect) (*record, error) {
+func (s *Store) swap(ctx context.Context, of Subject, base *record, token, reserve string, effects []decision.Effect) (*record, error) {
 	next := &record{exists: true, history: append(slices.Clone(base.history[max(0, len(base.history)-maxHistory):]), token)}
 	if len(effects) > 0 {
 		next.last = effects[len(effects)-1]
@@ -219,9 +219,7 @@ func (s *Store) swap(ctx context.Context, of Subject, base *record, token string
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set(historyHeader, strings.Join(next.history, " "))
 	req.Header.Set(lastHeader, string(last))
-	if !slices.ContainsFunc(effects, decision.Effect.NeedsSpace) { // any other write must not commit on full disks, or it would block its key
-		req.Header.Set(swift.BackendUseReserve, "true")
-	}
+	swift.UseReserve(req.Header, reserve)
 	if base.exists {
 		req.Header.Set(swift.BackendIfMatch, "*")
 		req.Header.Set(swift.BackendIfWritten, base.at.Internal())
@@ -236,6 +234,8 @@ func (s *Store) swap(ctx context.Context, of Subject, base *record, token string
 		return next, err
 	case http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed:
 		return nil, errConflict
+	case http.StatusInsufficientStorage:
+		return nil, Unexpected(req, resp)
 	}
 	return nil, fmt.Errorf("%w: %w", errUnknown, Unexpected(req, resp))
 }

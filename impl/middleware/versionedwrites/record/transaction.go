@@ -48,6 +48,9 @@ const (
 
 // Transaction is one write. It is not safe for concurrent use.
 type Transaction struct {
+	// Reserve is the swift.BackendUseReserve of the commit. Its effects must then fit, so it is empty unless they free space.
+	Reserve string
+
 	store   *Store
 	subject Subject
 	applier Applier
@@ -117,7 +120,7 @@ func (t *Transaction) MayCommit() bool { return t.committed || len(t.unsettled) 
 func (t *Transaction) settle(ctx context.Context, r *record) error {
 	effects, err := t.store.effects(ctx, t.subject, r)
 	if err == nil {
-		_, err = t.swap(ctx, r, t.nextToken(false), effects)
+		_, err = t.swap(ctx, r, t.nextToken(false), swift.WholeReserve, effects)
 	}
 	if err == nil {
 		return errConflict
@@ -189,11 +192,11 @@ func (t *Transaction) nextToken(own bool) string {
 	return t.token + map[bool]string{true: "+", false: "-"}[own] + rand.Text()[:length]
 }
 
-func (t *Transaction) swap(ctx context.Context, base *record, token string, effects []decision.Effect) (*record, error) {
+func (t *Transaction) swap(ctx context.Context, base *record, token, reserve string, effects []decision.Effect) (*record, error) {
 	if err := t.Announce(ctx, swift.Timestamp{}); err != nil {
 		return nil, err
 	}
-	return t.store.swap(ctx, t.subject, base, token, effects)
+	return t.store.swap(ctx, t.subject, base, token, reserve, effects)
 }
 
 // Commit calls decide until its effects have been committed, applies them, and returns that call's result. decide reads the
@@ -254,7 +257,7 @@ func (t *Transaction) propose(ctx context.Context, effects []decision.Effect, ch
 		return err
 	}
 	p := proposal{t.base.name(), t.nextToken(len(effects) > 0), effects, chosen}
-	next, err := t.swap(ctx, t.base, p.token, effects)
+	next, err := t.swap(ctx, t.base, p.token, t.Reserve, effects)
 	if errors.Is(err, errUnknown) {
 		t.unsettled = append(t.unsettled, p)
 	}

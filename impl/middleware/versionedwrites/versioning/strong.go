@@ -36,6 +36,7 @@ type strongRequest struct {
 	policy int // of the versions
 	txn    *record.Transaction
 	state  *keyState
+	held   []*heldCopy
 	// redirect is the response to a POST that has been applied to a client's symlink.
 	redirect http.Header
 	// orphaned reports that the write has found its bucket or versions container deleted.
@@ -175,13 +176,25 @@ func (s *strongRequest) decide(ctx context.Context, op decision.Op) (decision.Ou
 func (s *strongRequest) commit(ctx context.Context, op decision.Op, verify func(context.Context) error) (decision.Outcome, *web.Response) {
 	ctx = context.WithoutCancel(ctx)
 	defer s.keys.Acquire(ctx, s.path.String())()
+	defer s.dropCopies()
+	s.txn.Reserve = reserveFor(op.Kind)
 	out, err := record.Commit(ctx, s.txn, func() (decision.Outcome, []decision.Effect, error) {
+		s.dropCopies()
 		out, err := s.decide(ctx, op)
 		if err == nil && verify != nil {
 			err = verify(ctx)
 		}
-		return out, out.Effects, err
+		if err != nil {
+			return out, nil, err
+		}
+		if err := s.holdCopies(ctx, out.Effects); err != nil { // a refusal, which stands only if no other write has committed
+			out = decision.Outcome{Verdict: decision.CannotCopy, Err: err}
+		}
+		return out, out.Effects, nil
 	})
+	if err == nil && out.Verdict == decision.CannotCopy {
+		err = out.Err
+	}
 	if s.orphaned = errors.Is(err, errNoContainer); err != nil {
 		return out, s.failure(ctx, err)
 	}
@@ -195,6 +208,9 @@ func (s *strongRequest) failure(ctx context.Context, err error) *web.Response {
 	}
 	if errors.Is(err, errNoContainer) && !s.req.Meta.StrictContainers {
 		return missingVersionsContainer()
+	}
+	if isFull(err) && !s.txn.MayCommit() {
+		return web.NewResponse(http.StatusInsufficientStorage)
 	}
 	if ctx.Err() == nil {
 		s.req.Meta.Log.Warn("cannot finish a write to a versioned key", "path", s.path.String(), "txn", s.req.Meta.TxnID, "err", err)

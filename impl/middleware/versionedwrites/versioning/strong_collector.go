@@ -100,6 +100,7 @@ func (c *Collector) collect(ctx context.Context, i record.Intent) error {
 
 // abandon deletes a staged version unless it has been committed.
 func (s *strongRequest) abandon(ctx context.Context, id swift.Timestamp) error {
+	s.txn.Reserve = reserveFor(decision.Abandon)
 	_, err := record.Commit(ctx, s.txn, func() (any, []decision.Effect, error) {
 		state := s.stateOf(ctx)
 		if state.isListed(id) {

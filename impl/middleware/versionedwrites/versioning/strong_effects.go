@@ -42,9 +42,7 @@ func (s *strongRequest) Apply(ctx context.Context, e decision.Effect) error {
 		req.Method = quorum.MethodSendRow
 		return s.unlessLost(ctx, e, s.write(ctx, req, e.At))
 	case decision.Copy, decision.Archive, decision.Resave:
-		// A copy can take minutes, and every request for the key needs it. Those in one proxy share it.
-		_, err, _ := s.copies.Do(fmt.Sprint(req.Path, " ", e.At), func() (any, error) { return nil, s.copy(context.WithoutCancel(ctx), e) })
-		return err
+		return s.applyCopy(context.WithoutCancel(ctx), e)
 	case decision.Mark:
 		if h.Set("Content-Type", archive.DeleteMarker); e.Null {
 			markNull(h, e.Target)
@@ -91,8 +89,14 @@ func (s *strongRequest) unlessLost(ctx context.Context, e decision.Effect, err e
 	return err
 }
 
-// write sends the request of an effect.
+// write sends the request of a committed effect.
 func (s *strongRequest) write(ctx context.Context, req *web.Request, at swift.Timestamp) error {
+	swift.UseReserve(req.Header, swift.WholeReserve)
+	return s.send(ctx, req, at)
+}
+
+// send sends the request of an effect.
+func (s *strongRequest) send(ctx context.Context, req *web.Request, at swift.Timestamp) error {
 	req.Header.Set("X-Timestamp", at.Internal())
 	for _, flag := range [...]string{swift.BackendPrechecked, swift.BackendRequireQuorum, swift.BackendContentTypeOverridden} {
 		req.Header.Set(flag, "true")
@@ -116,8 +120,25 @@ func (s *strongRequest) write(ctx context.Context, req *web.Request, at swift.Ti
 	return nil
 }
 
-// copy applies an effect that stores the data of another object.
-func (s *strongRequest) copy(ctx context.Context, e decision.Effect) error {
+// applyCopy applies an effect that stores the data of another object. That can take minutes, and every request for the
+// key needs it, so those in one proxy share it.
+func (s *strongRequest) applyCopy(ctx context.Context, e decision.Effect) error {
+	held := s.releaseCopy(e)
+	stored := func() bool { return held != nil && held.wait() == nil }
+	_, err, _ := s.copies.Do(fmt.Sprint(s.pathOf(e.Target), " ", e.At), func() (any, error) {
+		if stored() {
+			return nil, nil
+		}
+		return nil, s.copy(ctx, e, s.write)
+	})
+	if stored() { // another request may have begun the shared copy, and found no space
+		return nil
+	}
+	return err
+}
+
+// copy opens the source of an effect, and calls write with the PUT of its copy unless that is no longer needed.
+func (s *strongRequest) copy(ctx context.Context, e decision.Effect, write func(context.Context, *web.Request, swift.Timestamp) error) error {
 	from := map[decision.Action]swift.Timestamp{decision.Copy: e.Source, decision.Resave: e.Target}[e.Action]
 	get := s.storedRead(http.MethodGet, from)
 	resp := s.next.Serve(ctx, get)
@@ -144,7 +165,7 @@ func (s *strongRequest) copy(ctx context.Context, e decision.Effect) error {
 	maps.Copy(resp.Header, e.Header)
 	put := s.mover.CopyRequest(s.req, "v1", s.pathOf(e.Target), resp)
 	put.Verbatim = archive.IsStaticSymlink(resp.Header) // its target may have changed
-	return s.write(ctx, put, e.At)
+	return write(ctx, put, e.At)
 }
 
 // symlinkRedirect returns the response to a POST that has been applied to a client's symlink, given the header of the symlink filter's.

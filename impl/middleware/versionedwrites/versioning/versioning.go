@@ -252,7 +252,7 @@ func (o *objectRequest) ensureTimestamp() (swift.Timestamp, *web.Response) {
 }
 
 // translateError returns nil if a sub-request succeeded, and otherwise the error response for
-// the client. Client errors other than 404 are passed through.
+// the client. Client errors other than 404, and 507, are passed through.
 func translateError(resp *web.Response) *web.Response {
 	switch {
 	case resp.OK():
@@ -260,7 +260,7 @@ func translateError(resp *web.Response) *web.Response {
 	case resp.Status == http.StatusNotFound:
 		resp.Discard()
 		return web.NewResponse(http.StatusPreconditionFailed)
-	case resp.Status/100 == 4:
+	case resp.Status/100 == 4, resp.Status == http.StatusInsufficientStorage:
 		return resp
 	}
 	resp.Discard()
