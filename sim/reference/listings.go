@@ -98,8 +98,8 @@ func (x *execution) listVersions() Result {
 			current, _ := k.Latest()
 			if k.unfinished() && v.Step == k.Versions[0].Step && v.Marker && (k.Current == 0 || current.Marker && v.Tentative) {
 				e.Latest = true // a current delete marker has no link
-			} else if e.Latest && v.Marker && k.unfinished() && x.maybe() {
-				e.Latest = false
+			} else if !x.Strong && k.undecided(v) && x.maybe() {
+				e.Latest = !e.Latest
 			}
 			steps[len(all)], all = v.Step, append(all, e)
 		}
@@ -109,6 +109,16 @@ func (x *execution) listVersions() Result {
 		x.learnIDs(all, steps)
 	}
 	return want
+}
+
+// undecided reports whether a failed write keeps a listing from knowing if a version is the latest. A version above
+// the current one may be about to replace it, and a current delete marker has no link.
+func (k Key) undecided(v Version) bool {
+	if v.Step == k.Current {
+		return v.Marker && k.unfinished()
+	}
+	first, _ := k.find(func(o Version) bool { return o.Step == v.Step || o.Step == k.Current })
+	return first.Step == v.Step
 }
 
 // listChangingVersions checks a listing of versions that may combine several states, because the current versions

@@ -1,11 +1,13 @@
 package versioning_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,8 +15,23 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/middleware/filtertest"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
+
+// withTombstones makes a store report when an object was deleted, as object servers do.
+func withTombstones(store web.Handler) web.Handler {
+	var deleted sync.Map
+	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		resp := store.Serve(ctx, req)
+		if at := req.Header.Get("X-Timestamp"); req.Method == http.MethodDelete && at != "" && resp.Status < 500 {
+			deleted.Store(req.Path, at)
+		} else if at, ok := deleted.Load(req.Path); ok && resp.Status == http.StatusNotFound {
+			resp.Header.Set(swift.BackendTimestamp, at.(string))
+		}
+		return resp
+	})
+}
 
 // noncurrent lists the versions page by page, and returns the IDs of those that are not the latest.
 func (w *s3Fixture) noncurrent(s3 bool, query string) (ids []string) {

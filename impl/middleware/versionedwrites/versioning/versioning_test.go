@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"apus/impl/config"
@@ -50,20 +49,6 @@ func newUntrackedFixture(t *testing.T) *fixture {
 	w.build(clock, withTombstones(w.Store))
 	w.do(201, "POST", "c", "", "X-Versions-Enabled", "true")
 	return w
-}
-
-// withTombstones makes a store report when an object was deleted, as object servers do.
-func withTombstones(store web.Handler) web.Handler {
-	var deleted sync.Map
-	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
-		resp := store.Serve(ctx, req)
-		if at := req.Header.Get("X-Timestamp"); req.Method == http.MethodDelete && at != "" && resp.Status < 500 {
-			deleted.Store(req.Path, at)
-		} else if at, ok := deleted.Load(req.Path); ok && resp.Status == http.StatusNotFound {
-			resp.Header.Set(swift.BackendTimestamp, at.(string))
-		}
-		return resp
-	})
 }
 
 // build puts the versioning and symlink filters in front of a store.
