@@ -12,6 +12,7 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/policy"
+	"apus/impl/storage/ballast"
 	"apus/impl/tools/layout"
 )
 
@@ -96,6 +97,11 @@ func (c *Config) layout() *layout.Cluster {
 	}
 	if c.managed() && !c.Verbose {
 		l.Default = []string{"log_level = WARNING"}
+	}
+	if c.Dir == "" { // no other program can fill the memory; see memoryReserve
+		l.SetBallast(0)
+	} else if c.Nodes == 1 && c.Consistency != Strong { // packing tombstones needs it
+		l.SetBallast(ballast.DefaultLimit >> 20)
 	}
 	return l
 }

@@ -34,7 +34,8 @@ func (f *front) rejectWhenFull(next web.Handler) web.Handler {
 		}
 		refusals := f.refusals.Load()
 		resp := next.Serve(ctx, req)
-		if body.overflowed.Load() && !resp.OK() || resp.Status == http.StatusServiceUnavailable && f.refusals.Load() > refusals {
+		refused := resp.Status == http.StatusInsufficientStorage || resp.Status == http.StatusServiceUnavailable && f.refusals.Load() > refusals
+		if refused || body.overflowed.Load() && !resp.OK() {
 			resp.Abandon()
 			return f.memoryFull(req)
 		}
@@ -42,7 +43,7 @@ func (f *front) rejectWhenFull(next web.Handler) web.Handler {
 	})
 }
 
-// countRefusals counts the 507 responses of a storage server, which the proxy turns into 503.
+// countRefusals counts the 507 responses of a storage server, which the proxy turns into 503 in an eventually consistent policy.
 func (f *front) countRefusals(next web.Handler) web.Handler {
 	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 		resp := next.Serve(ctx, req)
@@ -101,8 +102,7 @@ func (f *front) memoryFull(req *web.Request) *web.Response {
 	if _, isSwift := req.API(); isSwift {
 		return web.Plain(http.StatusInsufficientStorage, "%s", why)
 	}
-	full := s3err.Error{Code: "XMinioStorageFull", Status: http.StatusInsufficientStorage, Message: why}
-	return full.Response(req.Meta.TxnID)
+	return s3err.StorageFull.WithMessage("%s", why).Response(req.Meta.TxnID)
 }
 
 // limitedBody fails once the data that it has read does not fit in memory.

@@ -17,6 +17,7 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/storage/ballast"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -75,7 +76,12 @@ func (s *Server) put(ctx context.Context, req *web.Request) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
-	if errResp := s.CheckSpace(t.Device); errResp != nil {
+	priority := ballast.DatabasePriorityOf(req.Header, t.Account)
+	mayReportDeletion := t.Container != "" && (s.Swift.Policies.HasStrong() || ballast.Enabled(s.Host.FS))
+	if mayReportDeletion || t.Account == swift.UploadsAccount {
+		priority = ballast.Freeing
+	}
+	if errResp := s.CheckSpace(t.Device, priority); errResp != nil {
 		return errResp
 	}
 	if t.Container != "" {
@@ -195,7 +201,7 @@ func (s *Server) post(ctx context.Context, req *web.Request) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
-	if errResp := s.CheckSpace(t.Device); errResp != nil {
+	if errResp := s.CheckSpace(t.Device, ballast.DatabasePriorityOf(req.Header, t.Account)); errResp != nil {
 		return errResp
 	}
 	return s.modify(ctx, req, t, func(x *broker.AccountTx) (*web.Response, error) {

@@ -126,7 +126,7 @@ type writeRequest struct {
 	deletedAt, staleUntil swift.Timestamp
 }
 
-func (s *Server) parseWrite(req *web.Request, maxSegments int, check func(device string) *web.Response) (c writeRequest, errResp *web.Response) {
+func (s *Server) parseWrite(req *web.Request, maxSegments int) (c writeRequest, errResp *web.Response) {
 	if c.Target, errResp = server.Split(req, 4, maxSegments); errResp != nil {
 		return c, errResp
 	}
@@ -138,7 +138,7 @@ func (s *Server) parseWrite(req *web.Request, maxSegments int, check func(device
 			return c, errResp
 		}
 	}
-	if errResp = check(c.Device); errResp != nil {
+	if errResp = s.CheckSpace(c.Device, s.priority(req, c.Target)); errResp != nil {
 		return c, errResp
 	}
 	c.policy = -1
@@ -151,7 +151,7 @@ func (s *Server) parseWrite(req *web.Request, maxSegments int, check func(device
 }
 
 func (s *Server) put(ctx context.Context, req *web.Request) *web.Response {
-	c, errResp := s.parseWrite(req, 5, s.CheckSpace)
+	c, errResp := s.parseWrite(req, 5)
 	if errResp != nil {
 		return errResp
 	}
@@ -242,7 +242,7 @@ func IsAutoCreated(account string) bool {
 }
 
 func (s *Server) delete(ctx context.Context, req *web.Request) *web.Response {
-	c, errResp := s.parseWrite(req, 5, s.CheckDevice)
+	c, errResp := s.parseWrite(req, 5)
 	if errResp != nil {
 		return errResp
 	}
@@ -473,11 +473,7 @@ func empty(x *broker.ContainerTx, info *broker.ContainerInfo) (bool, error) {
 }
 
 func (s *Server) post(ctx context.Context, req *web.Request) *web.Response {
-	check, cancels := s.CheckSpace, req.Header.Get(merge.CancelDeletion) != ""
-	if cancels {
-		check = s.CheckDevice // as for the DELETE
-	}
-	c, errResp := s.parseWrite(req, 4, check)
+	c, errResp := s.parseWrite(req, 4)
 	if errResp != nil {
 		return errResp
 	}
@@ -486,7 +482,7 @@ func (s *Server) post(ctx context.Context, req *web.Request) *web.Response {
 		return s.Fail(req, err)
 	}
 	defer leave()
-	if cancels {
+	if req.Header.Get(merge.CancelDeletion) != "" {
 		return s.cancelDeletion(ctx, req, c)
 	}
 	status := http.StatusNoContent

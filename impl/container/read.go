@@ -111,16 +111,14 @@ func (s *Server) snapshot(ctx context.Context, req *web.Request, t server.Target
 	b := s.container(t)
 	read := b.ViewStale
 	if majorityRead(req) || req.Header[quorum.DigestHeader] != nil {
-		read, err = b.View, b.MergeLogged(ctx) // two processes serve requests during a reload
+		read = b.ViewCurrent // two processes serve requests during a reload
 	} else if req.Header[quorum.SettingsHeader] != nil {
 		read = func(ctx context.Context, fn func(*broker.ContainerTx) error) error { return s.viewSettings(ctx, b, fn) }
 	}
-	if err == nil {
-		err = read(ctx, func(x *broker.ContainerTx) (err error) {
-			resp, err = fn(x)
-			return err
-		})
-	}
+	err = read(ctx, func(x *broker.ContainerTx) (err error) {
+		resp, err = fn(x)
+		return err
+	})
 	if err != nil && resp != nil { // the transaction failed after fn returned
 		resp.Abandon()
 		resp = nil

@@ -21,6 +21,7 @@ import (
 	"apus/impl/db/voters"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/quorum"
+	"apus/impl/storage/ballast"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -245,8 +246,8 @@ func (s *Server) importState(ctx context.Context, req *web.Request) *web.Respons
 	if errResp == nil {
 		errResp = s.readJSON(req, &in)
 	}
-	if errResp == nil && len(in.Rows) > 0 { // settings may use the reserve, because a DELETE needs them
-		errResp = s.CheckSpace(t.Device)
+	if errResp == nil && len(in.Rows) > 0 && !s.Swift.Policies.HasStrong() { // a DELETE needs the settings, and a strong listing the rows
+		errResp = s.CheckSpace(t.Device, ballast.Upload)
 	}
 	if errResp != nil {
 		return errResp

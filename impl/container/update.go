@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"apus/impl/db/broker"
 	"apus/impl/db/replication"
@@ -18,11 +17,7 @@ import (
 
 // update handles UPDATE, which merges a JSON list of rows into a container.
 func (s *Server) update(ctx context.Context, req *web.Request) *web.Response {
-	check := s.CheckSpace
-	if segments := strings.Split(req.Path, "/"); len(segments) > 3 && segments[3] == swift.RecordsAccount {
-		check = s.CheckDevice
-	}
-	c, errResp := s.parseWrite(req, 4, check)
+	c, errResp := s.parseWrite(req, 4)
 	if errResp != nil {
 		return errResp
 	}

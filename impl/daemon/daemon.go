@@ -136,6 +136,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 		return nil, err
 	}
 	all := *h
+	all.FS = withBallast(h.FS, kind, common, own)
 	all.Log = h.Log.With("server", string(kind))
 	h = withLog(&all, own, "", kind)
 	identity, err := nodetls.Attach(h, common.NodeTLS)

@@ -8,6 +8,7 @@ import (
 
 	"apus/impl/assert"
 	"apus/impl/client/metaupdate"
+	"apus/impl/storage/ballast"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -184,6 +185,12 @@ func (c *call) delete(ctx context.Context) *web.Response {
 			return resp
 		}
 		status = http.StatusNoContent
+	}
+	if old.time.IsZero() && ballast.Enabled(c.s.host.FS) { // the tombstone replaces nothing
+		c.obj.Priority = ballast.Freeing
+		if err := c.obj.Admit(0); err != nil {
+			return c.errorResponse(err)
+		}
 	}
 	if old.time.Before(c.time) {
 		c.checkMetadataAtCommit(c.s.host.Clock.Now()) // the timestamp may be backdated

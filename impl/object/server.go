@@ -34,6 +34,7 @@ import (
 	"apus/impl/lib/quorum"
 	"apus/impl/policy"
 	"apus/impl/queue/expiry"
+	"apus/impl/storage/ballast"
 	"apus/impl/storage/devices"
 	"apus/impl/storage/diskfile"
 	"apus/impl/swift"
@@ -298,7 +299,7 @@ func (c *call) resolve(m method) *web.Response {
 	}
 	if !partitionOnly {
 		c.obj = c.dev.Object(c.policy, c.part, name)
-		c.obj.UseReserve = c.Header[swift.BackendUseReserve] != nil
+		c.obj.Priority = ballast.PriorityOf(c.Header)
 		c.obj.NextPartPower, c.obj.Replication = c.nextPower, c.boolHeader(swift.BackendReplication)
 	}
 	return nil
@@ -366,6 +367,9 @@ func (c *call) errorResponse(err error) *web.Response {
 	kind := swift.KindOf(err)
 	if kind == swift.Other || kind == swift.NoDevice || kind == swift.Corrupt {
 		c.log(slog.LevelError, "request failed", slog.Any("error", err))
+	}
+	if errors.Is(err, ballast.ErrFull) {
+		return web.DeviceFull(c.dev.Name)
 	}
 	if kind == swift.NoDevice && c.dev != nil {
 		return web.NoStorage(c.dev.Name)

@@ -263,7 +263,11 @@ func (c *call) export(context.Context) *web.Response {
 }
 
 func (c *call) importState(ctx context.Context) *web.Response {
-	r := &ssync.Receiver{Device: c.dev, Policy: c.policy, Partition: c.part, NextPartPower: c.nextPower, Apply: c.s.Serve}
+	apply := func(ctx context.Context, req *web.Request) *web.Response {
+		swift.UseReserve(req.Header, swift.WholeReserve) // a read is waiting, perhaps that of a deletion
+		return c.s.Serve(ctx, req)
+	}
+	r := &ssync.Receiver{Device: c.dev, Policy: c.policy, Partition: c.part, NextPartPower: c.nextPower, Apply: apply}
 	if err := r.Import(ctx, c.Request); err != nil {
 		return web.Plain(http.StatusUnprocessableEntity, "%v", err)
 	}

@@ -206,6 +206,9 @@ func (c *call) containerUpdates(op string, row map[string]string) []update {
 		proto.header.Set(k, v)
 	}
 	proto.header.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(c.policy.Index))
+	if c.Header[swift.BackendUseReserve] != nil {
+		swift.UseReserve(proto.header, swift.WholeReserve)
+	}
 	if c.Header.Get(merge.RequireContainer) != "" {
 		proto.refusal, proto.unanswered = &c.refusal, &c.unansweredRows
 		proto.refusalIsFinal = c.Method != http.MethodPut

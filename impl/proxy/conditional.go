@@ -56,7 +56,7 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 	}
 	a, at, err := t.engine.Conditional(c.ctx, fanout.ConditionalRequest{
 		Method: c.req.Method, Entity: c.path.String(), Headers: headers, Ring: t.ring, Partition: part,
-		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)), Failures: &c.req.Meta.Failures,
+		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)), Failures: &c.req.Meta.Failures, Refusals: &c.refusals,
 		Holds: holds, Margin: margin, Strong: t.policy.Strong, Now: c.nextStamp, Body: c.req.Body, Length: c.req.ContentLength, Footers: c.footers.source(),
 		MaxSize: c.swift.Limits.MaxFileSize, TxnID: c.req.Meta.TxnID, VersionID: fanout.TimestampOf(c.req.Header, swift.BackendVersionID),
 	})

@@ -73,10 +73,10 @@ func (o *corsOptions) exposed(h http.Header, c *info.CORS) string {
 func (c *call) serveCORS(v verb) *web.Response {
 	origin := c.req.Header.Get("Origin")
 	if origin == "" || c.path.Container == "" || c.req.Method == http.MethodOptions {
-		return v.serve(c)
+		return c.reportFull(v.serve(c))
 	}
 	rules := info.Container(c.ctx, c.Server, c.req, c.path.Account, c.path.Container).CORS()
-	resp := v.serve(c)
+	resp := c.reportFull(v.serve(c))
 	o := &c.opts.cors
 	if o.strict && !o.allows(&rules, origin) {
 		return resp

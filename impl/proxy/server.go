@@ -150,6 +150,7 @@ type call struct {
 	laterVotes []quorum.Vote // see votesOnWrite
 	// firstPhase holds the votes on which the timestamp of a strongly consistent object write is based.
 	firstPhase []quorum.Vote
+	refusals   fanout.Refusals
 	overtaken  bool // a quorum has refused the PUT for the metadata of a later POST
 }
 
@@ -301,7 +302,7 @@ func (c *call) needsPrimaries(t target, purpose fanout.Purpose) bool {
 
 func (c *call) nodesFor(r *ring.Ring, p swift.Path, prefs *fanout.Preferences, purpose fanout.Purpose) *fanout.Nodes {
 	o := fanout.NodeOptions{
-		Preferences: prefs, Purpose: purpose, Voters: c.voters, Failures: &c.req.Meta.Failures, AwaitSlow: c.req.Meta.AwaitSlowNodes,
+		Preferences: prefs, Purpose: purpose, Voters: c.voters, Failures: &c.req.Meta.Failures, Refusals: &c.refusals, AwaitSlow: c.req.Meta.AwaitSlowNodes,
 		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)),
 	}
 	if c.opts.logHandoffs {

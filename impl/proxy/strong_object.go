@@ -133,7 +133,7 @@ func (c *call) stampAfter(newest swift.Timestamp) *web.Response {
 }
 
 func (c *call) noQuorum(of string) *web.Response {
-	if c.ctx.Err() == nil {
+	if c.ctx.Err() == nil && c.refusals.FullDevice() == "" {
 		c.log().Warn("no quorum of voters for strong consistency", "of", of, "method", c.req.Method, "path", c.path.String(), "txn", c.req.Meta.TxnID)
 		c.events.Tick("", of+".no_quorum")
 		c.req.Meta.Failures.Add(web.NoQuorum)

@@ -28,6 +28,8 @@ const HashMismatch = "the proxy and the storage server have different values of 
 
 // Timestamps in the responses of storage servers.
 const (
+	// BackendDeviceFull marks the 507 of a server that has stored nothing of a write, for lack of space.
+	BackendDeviceFull = "X-Backend-Device-Full"
 	// BackendTimestamp is the time of an object's last PUT or POST, or of its tombstone in a 404. For an
 	// account or container it is the creation time.
 	BackendTimestamp = "X-Backend-Timestamp"

@@ -94,5 +94,8 @@ func (h Hasher) Fingerprint() string { return h.Hash(Path{Account: ".fingerprint
 // RecordsAccount holds the records and intents of versioned keys. Deleting a version needs an intent, so those are exempt from fallocate_reserve.
 const RecordsAccount = ".versioning"
 
+// UploadsAccount holds the records and hints of multipart uploads. Deleting parts needs them, so they are exempt from fallocate_reserve.
+const UploadsAccount = ".s3_multipart"
+
 // IdentitiesAccount holds the users, keys and policies of the iam filter.
 const IdentitiesAccount = ".iam"

@@ -53,7 +53,31 @@ func (f Failure) Describe() (codes, sentences string) {
 }
 
 // Failures collects the failures of a request and its sub-requests. It is safe for concurrent use.
-type Failures struct{ set atomic.Uint32 }
+type Failures struct {
+	set  atomic.Uint32
+	full atomic.Pointer[string]
+}
+
+// SetFullDevice records the name of a device for which the proxy has responded with 507.
+func (fs *Failures) SetFullDevice(name string) { fs.full.Store(&name) }
+
+// FullDevice returns the name that SetFullDevice has recorded, or "unknown".
+func (fs *Failures) FullDevice() string {
+	if name := fs.full.Load(); name != nil {
+		return *name
+	}
+	return unknownDrive
+}
+
+// NameFullDevice adds the device to a 507 with the standard text. Other responses stay unchanged.
+func (r *Response) NameFullDevice(fs *Failures) {
+	if r.Status == http.StatusInsufficientStorage && r.standard && fs.full.Load() != nil {
+		named := NoStorage(fs.FullDevice())
+		r.Discard()
+		r.Body = named.Body
+		r.SetLength(named.ContentLength)
+	}
+}
 
 // Add records failures. It does nothing if the receiver is nil.
 func (fs *Failures) Add(f Failure) {

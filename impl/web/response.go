@@ -58,6 +58,13 @@ func NoStorage(device string) *Response {
 	return r
 }
 
+// DeviceFull is NoStorage for a write of which nothing was stored, because the device lacks space.
+func DeviceFull(device string) *Response {
+	r := NoStorage(device)
+	r.Header.Set(swift.BackendDeviceFull, "true")
+	return r
+}
+
 // standardText returns the short HTML page for a status.
 func standardText(status int) string {
 	return fmt.Sprintf("<html><h1>%s</h1><p>%s</p></html>", StatusText(status), statusExplanation(status))

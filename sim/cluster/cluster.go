@@ -178,6 +178,9 @@ func New(w *engine.World, cfg Config) (*Cluster, error) {
 	if cfg.Tune != nil {
 		cfg.Tune(&c.layout)
 	}
+	if cfg.Nodes > 1 && slices.ContainsFunc(c.layout.Policies, func(p layout.Policy) bool { return p.Strong }) {
+		c.layout.SetBallast(8) // the default would cost a thousand files on each device
+	}
 	return c, c.write()
 }
 

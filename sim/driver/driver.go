@@ -311,7 +311,7 @@ func statusOf(code string) int {
 		return http.StatusConflict
 	case "InvalidPart", "EntityTooSmall", "InvalidRequest", "InvalidArgument":
 		return http.StatusBadRequest
-	case "InsufficientStorage":
+	case "XMinioStorageFull":
 		return http.StatusInsufficientStorage
 	case "NotImplemented":
 		return http.StatusNotImplemented

@@ -8,6 +8,7 @@ import (
 
 	"apus/impl/db/replication"
 	"apus/impl/host"
+	"apus/impl/storage/ballast"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -26,11 +27,11 @@ func (b *Base) replicate(run Replicate) Method {
 		if !isHash(t.Account) {
 			return web.Plain(http.StatusBadRequest, "Invalid hash %q: must be 32 hexadecimal digits", t.Account)
 		}
-		if errResp := b.checkSpaceFor(t.Device, replication.FileSize(req)); errResp != nil {
+		if errResp := b.checkSpaceFor(t.Device, ballast.Upload, replication.FileSize(req)); errResp != nil {
 			return errResp
 		}
 		if replication.HasFile(req) {
-			req.Body = &spaceCheckReader{from: req.Body, full: func() bool { return b.checkSpaceFor(t.Device, 0) != nil }}
+			req.Body = &spaceCheckReader{from: req.Body, full: func() bool { return b.checkSpaceFor(t.Device, ballast.Upload, 0) != nil }}
 		}
 		resp, err := run(ctx, t.Device, t.Partition, t.Account, req)
 		if err != nil {

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +20,7 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/storage/ballast"
 	"apus/impl/storage/devices"
 	"apus/impl/swift"
 	"apus/impl/telemetry/accesslog"
@@ -173,16 +173,21 @@ func (b *Base) CheckDevice(device string) *web.Response {
 	return web.NoStorage(device)
 }
 
-// CheckSpace is like CheckDevice, but also checks for free space.
-func (b *Base) CheckSpace(device string) *web.Response { return b.checkSpaceFor(device, 0) }
+// CheckSpace is like CheckDevice, but also checks that there is space for a write of a priority.
+func (b *Base) CheckSpace(device string, p ballast.Priority) *web.Response {
+	return b.checkSpaceFor(device, p, 0)
+}
 
-// checkSpaceFor is like CheckSpace, for a request that will store size bytes.
-func (b *Base) checkSpaceFor(device string, size int64) *web.Response {
-	if errResp := b.CheckDevice(device); errResp != nil {
+// checkSpaceFor is like CheckSpace, for a request that will store size bytes. A deletion writes
+// to the databases after an object server has admitted it, so it is not checked again.
+func (b *Base) checkSpaceFor(device string, p ballast.Priority, size int64) *web.Response {
+	if errResp := b.CheckDevice(device); errResp != nil || p == ballast.Freeing {
 		return errResp
 	}
-	st, err := b.Host.FS.StatFS(path.Join(b.devices.Root, device))
-	if err != nil || !b.devices.Reserve.Left(st, size) {
+	switch err := ballast.Admit(b.Host.FS, b.devices.Dir(device), b.devices.Reserve, p, size); {
+	case errors.Is(err, ballast.ErrFull):
+		return web.DeviceFull(device)
+	case err != nil:
 		return web.NoStorage(device)
 	}
 	return nil
@@ -191,7 +196,11 @@ func (b *Base) checkSpaceFor(device string, size int64) *web.Response {
 // Recover replays the write-ahead logs of all devices. It must run before any request is
 // served, because other daemons, including Python Swift's, read only the database files.
 func (b *Base) Recover(ctx context.Context) {
-	if err := b.devices.Recover(ctx, b.Host, func(name string) { b.Pool.Recover(ctx, []string{name}) }); err != nil {
+	err := b.devices.Recover(ctx, b.Host, func(name string) {
+		b.Pool.Recover(ctx, []string{name})
+		ballast.Take(b.Host.FS, b.devices.Dir(name))
+	})
+	if err != nil {
 		b.Host.Log.Error("Cannot list devices", "dir", b.devices.Root, "error", err.Error())
 	}
 }

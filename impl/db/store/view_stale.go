@@ -86,7 +86,11 @@ func (d *db) viewAndUnlock(ctx context.Context, fn func(*broker.Tx) error) error
 func (d *db) readCommitted(ctx context.Context, fn func(*broker.Tx) error) error {
 	rare.ReadBeside.Hit()
 	unmerged := d.unmergedRows()
-	unmerged = unmerged[:min(len(unmerged), broker.MaxUnmerged)]
+	return d.readWith(ctx, unmerged[:min(len(unmerged), broker.MaxUnmerged)], fn)
+}
+
+// readWith reads the last committed state, with rows merged in memory.
+func (d *db) readWith(ctx context.Context, unmerged []broker.Row, fn func(*broker.Tx) error) error {
 	return d.readRetrying(func() ([]string, error) {
 		files, err := d.dbFiles()
 		if err != nil {

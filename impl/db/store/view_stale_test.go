@@ -258,3 +258,35 @@ func TestViewStaleWithUnreplayableLog(t *testing.T) {
 		require.NoError(t, p.Close())
 	})
 }
+
+// ViewCurrent sees merged, pending and logged rows without writing, also after a restart.
+func TestViewCurrentOnFullDevice(t *testing.T) {
+	for _, refused := range []disk.OpSet{disk.OpWrite, disk.OpCreate} {
+		synctest.Test(t, func(t *testing.T) {
+			m, d := slowDisk(t, bubbleClock{})
+			process := m.Process("server")
+			p, restarted := bubblePool(t, process), bubblePool(t, m.Process("restarted"))
+			c := newContainer(t, p, "c")
+			requireRows := func(c *Container, want int64) {
+				require.NoError(t, c.ViewCurrent(bg, func(x *broker.ContainerTx) error {
+					info, err := x.Info()
+					require.NoError(t, err)
+					require.Equal(t, want, info.ObjectCount)
+					return nil
+				}))
+			}
+			require.NoError(t, c.PutObject(bg, object("merged", 1)))
+			requireRows(c, 1)
+			require.NoError(t, c.PutObject(bg, object("pending", 1)))
+			time.Sleep(time.Minute)
+			require.NoError(t, c.PutObject(bg, object("logged", 1)))
+			d.SetRule("full", disk.Rule{Ops: refused, Err: host.ErrNoSpace})
+			require.Error(t, c.View(bg, func(*broker.ContainerTx) error { return nil }))
+			requireRows(c, 3)
+			process.Fence()
+			_ = p.Close() // its process is dead
+			requireRows(restarted.ContainerFile(c.File()), 3)
+			require.NoError(t, restarted.Close())
+		})
+	}
+}

@@ -198,13 +198,12 @@ func (f *File) Is(name string) (bool, error) {
 	return n == f.node, wrap("stat", name, err)
 }
 
-// Preallocate implements host.File. It only checks that there is enough space.
+// Preallocate implements host.File.
 func (f *File) Preallocate(size int64) error {
 	return f.do("preallocate", func() error {
-		if size-f.size() > f.node.fs.space.free() {
-			return host.ErrNoSpace
-		}
-		return nil
+		f.node.mu.Lock()
+		defer f.node.mu.Unlock()
+		return f.node.content.preallocate(&f.node.fs.space, size)
 	})
 }
 

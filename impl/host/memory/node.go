@@ -139,6 +139,17 @@ func (c *content) writeAt(s *space, p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
+// preallocate allocates the blocks for the first size bytes.
+func (c *content) preallocate(s *space, size int64) (err error) {
+	if size-c.allocated > s.free() {
+		return host.ErrNoSpace
+	}
+	for at := int64(0); at < size && err == nil; at += blockSize {
+		err = c.grow(s, at/blockSize, int(min(size-at, blockSize)))
+	}
+	return err
+}
+
 // blockOverhead is the space charged for an empty block.
 const blockOverhead = 24
 

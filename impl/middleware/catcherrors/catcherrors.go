@@ -47,6 +47,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	req.Meta.Log = req.Meta.Log.With("txn", id)
 	resp := f.serveAndRecover(ctx, req)
 	resp.ExplainUnavailable(req.Meta.Failures.Load())
+	resp.NameFullDevice(&req.Meta.Failures)
 	resp.Header.Set("X-Trans-Id", id)
 	resp.Header.Set("X-Openstack-Request-Id", id)
 	return resp

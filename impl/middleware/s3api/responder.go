@@ -35,6 +35,8 @@ func (rs *responder) errorResponse(err error) *web.Response {
 	var unavailable *multipart.StatusError
 	if errors.As(err, &unavailable) && unavailable.Status == statusRateLimited {
 		f = s3err.SlowDown.New()
+	} else if unavailable != nil && unavailable.Status == http.StatusInsufficientStorage {
+		f = c.storageFullError()
 	} else if unavailable != nil || errors.Is(err, multipart.ErrConflict) || errors.Is(err, context.Canceled) {
 		f = s3err.ServiceUnavailable.WithReason("upload_state")
 	} else if !errors.As(err, &f) {

@@ -102,6 +102,8 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 // translateOtherError handles the statuses whose meaning depends on the request.
 func (c *call) translateOtherError(r *web.Request, path swift.Path, resp *web.Response) error {
 	switch {
+	case resp.Status == http.StatusInsufficientStorage:
+		return c.storageFullError()
 	case resp.Header.Get(info.ReadOnlyHeader) != "":
 		return s3err.AccessDenied.WithMessage("Writes are disabled for this account.")
 	case path.IsContainer() && r.Method == http.MethodPut && resp.Status == http.StatusAccepted:
@@ -120,6 +122,11 @@ func (c *call) translateOtherError(r *web.Request, path swift.Path, resp *web.Re
 	c.client.Meta.Log.Error("unexpected Swift response to an S3 sub-request",
 		"method", r.Method, "path", r.Path, "status", resp.Status)
 	return s3err.InternalError.New()
+}
+
+// storageFullError returns the error for a write that does not fit.
+func (c *call) storageFullError() *s3err.Error {
+	return s3err.StorageFull.WithMessage("The disk %s has too few free bytes or inodes for this write. Delete some data, or add space.", c.client.Meta.Failures.FullDevice())
 }
 
 // unauthenticatedError returns the error for a client that could not be authenticated.

@@ -47,6 +47,8 @@ type ConditionalRequest struct {
 	Strong bool
 	// Failures is as in NodeOptions.
 	Failures *web.Failures
+	// Refusals, if not nil, receives the outcomes of writes.
+	Refusals *Refusals
 }
 
 // ConditionConflict is the value of swift.BackendCondition in a 409: nothing was written, and a retry may succeed.

@@ -20,7 +20,7 @@ import (
 // loadPrimaries sets c.nodes to the partition's primaries, ignoring preferences and error
 // limiting, because only primaries vote.
 func (c *conditional) loadPrimaries() {
-	c.iter = c.f.NodesFor(c.r.Ring, c.r.Partition, NodeOptions{Replication: c.r.Replication, Failures: c.r.Failures})
+	c.iter = c.f.NodesFor(c.r.Ring, c.r.Partition, NodeOptions{Replication: c.r.Replication, Failures: c.r.Failures, Refusals: c.r.Refusals})
 	c.iter.Server, c.iter.Method = cmp.Or(c.server, ServerObject), c.r.Method
 	for i, d := range c.r.Ring.Primaries(c.r.Partition) {
 		c.nodes = append(c.nodes, c.iter.withAddr(&Node{Device: d, Index: i, load: c.f.loads.counter(d)}))

@@ -175,6 +175,7 @@ func (f *Fanout) recordTiming(node *Node, sw host.Stopwatch) {
 
 // recordFailure records a request that received no response.
 func (f *Fanout) recordFailure(node *Node, method, path, txn string, sw host.Stopwatch, err error) {
+	node.noteOutcome(method, nil)
 	f.events.EmitBackend(event.Backend{
 		Node: node.key, Method: method, Path: path, TxnID: txn, Err: err, Duration: sw.Elapsed(),
 	})
@@ -188,6 +189,7 @@ func (f *Fanout) recordFailure(node *Node, method, path, txn string, sw host.Sto
 // response is about the requested resource, as opposed to a failure of the node.
 func (f *Fanout) recordResponse(node *Node, method, path, txn string, sw host.Stopwatch, resp *web.Response) bool {
 	f.emitResponse(node, method, path, txn, sw, resp)
+	node.noteOutcome(method, resp)
 	switch status := resp.Status; {
 	case status == http.StatusInsufficientStorage:
 		node.failures.Add(web.NoSpace)

@@ -23,6 +23,7 @@ type Node struct {
 	key      string        // ip:port/device
 	load     *atomic.Int64 // this proxy's in-flight requests with bodies to the node's server
 	failures *web.Failures // of the client's request; may be nil
+	refusals *Refusals     // may be nil
 }
 
 func (n *Node) setAddr() {
@@ -57,6 +58,8 @@ type NodeOptions struct {
 	Log *slog.Logger
 	// Failures, if not nil, records how nodes have failed.
 	Failures *web.Failures
+	// Refusals, if not nil, receives the outcomes of writes.
+	Refusals *Refusals
 }
 
 // Nodes iterates over the nodes of one partition for one request: primaries in order of
@@ -158,7 +161,7 @@ func (n *Nodes) orderLocked(primaries []*ring.Device) {
 // never used.
 func (n *Nodes) withAddr(node *Node) *Node {
 	node.setAddr()
-	node.failures = n.opts.Failures
+	node.failures, node.refusals = n.opts.Failures, n.opts.Refusals
 	if n.opts.Replication {
 		node.addr = node.ReplicationAddr()
 	}

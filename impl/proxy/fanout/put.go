@@ -79,6 +79,9 @@ func (p *putter) run() (Result, error) {
 	f, r := p.f, p.r
 	small := f.cfg.InlinePut > 0 && r.Length >= 0 && r.Length <= int64(f.cfg.InlinePut)
 	inline := small && !r.IfNoneMatch && !r.Nodes.displaced
+	if inline && r.Stable != nil { // a minority must not store what the others have no space for
+		inline = !r.Nodes.anyRefusesUploads()
+	}
 	if inline && !perturb.PutStreamed.Taken() {
 		if err := p.readBody(); err != nil {
 			return Result{}, err

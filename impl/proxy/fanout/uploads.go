@@ -260,6 +260,7 @@ func (u *Uploads) collect(l *Upload) (ok bool) {
 func (u *Uploads) recordResponse(l *Upload, resp *web.Response) bool {
 	if resp.Status == http.StatusInsufficientStorage && u.length >= largeUpload {
 		u.f.emitResponse(l.Node, http.MethodPut, u.entity, u.txn, l.sw, resp)
+		l.Node.noteOutcome(http.MethodPut, resp)
 		l.Node.failures.Add(web.NoSpace)
 		return false
 	}
@@ -302,6 +303,9 @@ func (u *Uploads) Close(letFinish bool) {
 	if !letFinish {
 		abortAll(u.live)
 		u.live = nil
+	}
+	for _, l := range u.live {
+		l.Node.noteOutcome(http.MethodPut, nil)
 	}
 	u.keep()
 	if len(u.live) == 0 && !u.hasLosers {

@@ -167,7 +167,9 @@ func (s *Store) Save(ctx context.Context, changed *Record) (*Record, error) {
 	r := *changed
 	r.Nonce, r.written = rand.Uint64(), s.after(r.written)
 	body := r.encode()
-	return &r, s.overwrite(ctx, recordPath(r.Name()), body, "application/json", r.written)
+	writer := *s
+	writer.opening = r.State == Open && !changed.Stored()
+	return &r, writer.overwrite(ctx, recordPath(r.Name()), body, "application/json", r.written)
 }
 
 // DeleteRecord deletes a record unless it has changed since it was loaded.

@@ -22,7 +22,7 @@ import (
 )
 
 // Account holds records and hints.
-const Account = ".s3_multipart"
+const Account = swift.UploadsAccount
 
 // maxBody bounds a page of a listing and a manifest.
 const maxBody = 64 << 20
@@ -40,6 +40,8 @@ type Store struct {
 	// FinishWrites applies the committed writes to a versioned key, which may add a manifest. It is nil if
 	// Proxy has the versioned_writes filter, which does so for every majority read.
 	FinishWrites func(ctx context.Context, key swift.Path) error
+
+	opening bool // the writes begin an upload
 }
 
 // NewStore returns a store whose requests are sub-requests of a client's request, sent to next.
@@ -67,6 +69,9 @@ func (e *StatusError) Error() string {
 func (s *Store) request(method string, p swift.Path) *web.Request {
 	r := s.NewRequest(method, p)
 	r.Header.Set(swift.BackendAllowReservedNames, "true")
+	if p.Account == Account && !s.opening { // aborting an upload and collecting its parts must work on full devices
+		swift.UseReserve(r.Header, swift.WholeReserve)
+	}
 	if method == http.MethodGet || method == http.MethodHead {
 		info.RequireMajority(r)
 		if _, _, inUpload := Parse(p); p.IsObject() && !inUpload {

@@ -171,6 +171,14 @@ func parseReserve(text string) (Reserve, bool) {
 	return Reserve{v, percent}, err == nil && v >= 0 && (!percent || v <= 100)
 }
 
+// Bytes returns the size of the reserve on a device.
+func (r Reserve) Bytes(st host.StatFS) int64 {
+	if r.Percent {
+		return int64(r.Value / 100 * float64(st.Total))
+	}
+	return int64(min(r.Value, float64(st.Total)))
+}
+
 // Left reports whether the reserve would still be free after writing size more bytes. With
 // size 0 it checks the current state, and exactly the reserve is enough. A write must leave
 // more than the reserve, as in Swift.

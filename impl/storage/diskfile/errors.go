@@ -6,6 +6,7 @@ import (
 	"io/fs"
 
 	"apus/impl/host"
+	"apus/impl/storage/ballast"
 	"apus/impl/swift"
 )
 
@@ -57,6 +58,14 @@ func wrapError(op, name string, err error) error {
 		kind = swift.NoDevice
 	}
 	return swift.E(op, name, kind, err)
+}
+
+// asRefusal makes a lack of space match ballast.ErrFull. It is for the steps of a write that store nothing.
+func asRefusal(err error) error {
+	if errors.Is(err, host.ErrNoSpace) && !errors.Is(err, ballast.ErrFull) {
+		return fmt.Errorf("%w (%w)", ballast.ErrFull, err)
+	}
+	return err
 }
 
 func notExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }

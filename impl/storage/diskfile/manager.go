@@ -20,6 +20,7 @@ import (
 	"apus/impl/host/statcache"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/groupcommit"
+	"apus/impl/storage/ballast"
 	"apus/impl/storage/devices"
 	"apus/impl/storage/redolog"
 	"apus/impl/swift"
@@ -196,7 +197,7 @@ func (m *Manager) device(name, dir string) (*Device, error) {
 // syncs only those changes. check looks for writeback errors on the caller's files after a
 // shared sync. See host.Committer.
 func (d *Device) commit(syncOwn, check func() error) error {
-	if c, ok := d.fs.(host.Committer); ok {
+	if c, ok := ballast.Without(d.fs).(host.Committer); ok {
 		return c.Commit(d.Path, syncOwn, check)
 	}
 	return d.group.Commit(syncOwn, d.syncAll, check)
@@ -218,7 +219,7 @@ func (d *Device) prepare() error {
 	if err := d.syncAll(); err != nil && !errors.Is(err, host.ErrReadOnly) { // a read-only device cannot change
 		return err
 	}
-	if xfs, ok := d.fs.(host.XFS); ok {
+	if xfs, ok := ballast.Without(d.fs).(host.XFS); ok {
 		d.xfsInodeSize.Store(xfs.XFSInodeSize(d.Path))
 	}
 	_, err := d.fs.Stat(d.packedDir())
@@ -262,6 +263,7 @@ func (m *Manager) Devices() ([]string, error) {
 // for a replay. Failures are logged, and retried when the device is next used.
 func (m *Manager) Recover(ctx context.Context) {
 	err := m.cfg.Devices.Recover(ctx, m.host, func(name string) {
+		defer ballast.Take(m.host.FS, m.cfg.Devices.Dir(name))
 		if _, err := m.Device(name); err != nil {
 			m.host.Log.LogAttrs(ctx, slog.LevelError, "cannot recover a device", slog.Any("error", err))
 		}

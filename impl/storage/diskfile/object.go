@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"apus/impl/policy"
+	"apus/impl/storage/ballast"
 	"apus/impl/swift"
 )
 
@@ -18,8 +19,8 @@ type Object struct {
 	NextPartPower int
 	// Replication marks writes that copy the object from another node.
 	Replication bool
-	// UseReserve lets a write use the space that fallocate_reserve keeps free.
-	UseReserve bool
+	// Priority says how much of the device's reserve a write may use.
+	Priority ballast.Priority
 	// CheckMeta, if set, is called before each write, under the object's lock, with the contents of the
 	// object's .meta file if it has one. An error refuses the write, unless that is a fragment which replaces nothing.
 	CheckMeta func(Metadata) error

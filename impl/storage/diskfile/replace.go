@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"apus/impl/host"
+	"apus/impl/storage/ballast"
 	"apus/impl/storage/redolog"
 )
 
@@ -169,7 +170,7 @@ func (d *Device) replace(f host.File, build, finish func(to host.File) error) er
 
 // exchange swaps tmp with f. A rename could restore a file that another process has just removed.
 func (d *Device) exchange(tmp string, f host.File) error {
-	x, ok := d.fs.(host.Exchanger)
+	x, ok := ballast.Without(d.fs).(host.Exchanger)
 	if !ok {
 		return fmt.Errorf("cannot exchange files: %w", host.ErrUnsupported)
 	}
@@ -261,11 +262,7 @@ func (d *Device) copyBody(to, from host.File, size int64, etag string, pace func
 }
 
 func (d *Device) checkReserve(size int64) error {
-	st, err := d.fs.StatFS(d.Path)
-	if err == nil && !d.m.cfg.Devices.Reserve.Left(st, size) {
-		err = fmt.Errorf("fallocate_reserve is reached: %w", host.ErrNoSpace)
-	}
-	return err
+	return ballast.Admit(d.fs, d.Path, d.m.cfg.Devices.Reserve, ballast.Upload, size)
 }
 
 // EachLogged calls do with the path and metadata of every file that a replay of the write-ahead

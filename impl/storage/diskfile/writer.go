@@ -3,7 +3,6 @@ package diskfile
 import (
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"hash"
 	"math"
 	"math/rand/v2"
@@ -13,6 +12,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/md5sum"
 	"apus/impl/perturb"
+	"apus/impl/storage/ballast"
 	"apus/impl/swift"
 )
 
@@ -57,9 +57,12 @@ type Writer struct {
 // of kind swift.NoDevice means that the device is full.
 func (o *Object) Create(size int64) (*Writer, error) {
 	const op = "diskfile.Create"
+	if err := o.Admit(size); err != nil {
+		return nil, err
+	}
 	w, err := o.create(ExtData)
 	if err != nil {
-		return nil, wrapError(op, o.Dir, err)
+		return nil, wrapError(op, o.Dir, asRefusal(err))
 	}
 	w.sum = md5sum.New()
 	if o.dev.m.cfg.BlockChecksums && (size <= 0 || size > maxUnsummed) {
@@ -68,9 +71,9 @@ func (o *Object) Create(size int64) (*Writer, error) {
 	if w.buffering = !o.dev.log.Disabled() && size <= maxLogged; w.buffering {
 		w.body = make([]byte, 0, max(size, 0))
 	}
-	if err := w.reserve(size); err != nil {
+	if err := w.preallocate(size); err != nil {
 		w.Close()
-		return nil, wrapError(op, o.Dir, err)
+		return nil, wrapError(op, o.Dir, asRefusal(err))
 	}
 	return w, nil
 }
@@ -102,14 +105,14 @@ func (o *Object) DeletePromised(ts swift.Timestamp, p *Promise) error {
 // WriteMetadata writes a .meta file, which replaces the object's metadata. It returns an error
 // of kind swift.NotFound if the object has been deleted meanwhile.
 func (o *Object) WriteMetadata(ts swift.Timestamp, md Metadata) error {
+	if err := o.Admit(0); err != nil {
+		return err
+	}
 	w, err := o.create(ExtMeta)
 	if err != nil {
 		return wrapError("diskfile.WriteMetadata", o.Dir, err)
 	}
 	defer w.Close()
-	if err := w.reserve(-1); err != nil {
-		return wrapError("diskfile.WriteMetadata", o.Dir, err)
-	}
 	return w.Commit(ts, md)
 }
 
@@ -153,33 +156,39 @@ func (d *Device) createTemp(dir string) (host.File, string, error) {
 	return f, name, err
 }
 
-// reserve checks fallocate_reserve and preallocates size bytes. For a body of unknown size,
-// the check is repeated every reserveStep bytes.
-func (w *Writer) reserve(size int64) error {
-	cfg := &w.obj.dev.m.cfg
-	w.reserveCheckedTo = reserveStep
-	if size > 0 {
-		w.reserveCheckedTo = math.MaxInt64
-		if !cfg.Preallocate {
-			return nil
-		}
+// Admit returns an error of kind swift.NoDevice unless the device has room for size bytes at the object's priority.
+func (o *Object) Admit(size int64) error {
+	d := o.dev
+	reserve := d.m.cfg.Devices.Reserve
+	if size > 0 && !d.m.cfg.Preallocate { // as in Swift
+		reserve.Value = 0
 	}
-	if reserve := cfg.Devices.Reserve; reserve.Value > 0 && !w.obj.UseReserve {
-		st, err := w.obj.dev.fs.StatFS(w.obj.dev.Path)
-		if err != nil {
-			return err
-		}
-		if !reserve.Left(st, max(size, 0)) {
-			return fmt.Errorf("fallocate_reserve is reached: %w", host.ErrNoSpace)
-		}
-	}
-	if size <= 0 {
+	if reserve.Value == 0 && !ballast.Enabled(d.fs) {
 		return nil
 	}
-	if err := w.file.Preallocate(size); err != nil && !errors.Is(err, host.ErrUnsupported) {
+	return wrapError("diskfile.Admit", o.Dir, ballast.Admit(d.fs, d.Path, reserve, o.Priority, max(size, 0)))
+}
+
+// preallocate reserves the space for a body. If its size is unknown, Write repeats the admission every reserveStep bytes.
+func (w *Writer) preallocate(size int64) error {
+	if w.reserveCheckedTo = reserveStep; size <= 0 {
+		return nil
+	}
+	if w.reserveCheckedTo = math.MaxInt64; !w.obj.dev.m.cfg.Preallocate {
+		return nil
+	}
+	if err := w.bodyFile().Preallocate(size); !errors.Is(err, host.ErrUnsupported) {
 		return err
 	}
 	return nil
+}
+
+// bodyFile returns the file for writing the body, which in an upload must not draw on the ballast.
+func (w *Writer) bodyFile() host.File {
+	if w.obj.Priority == ballast.Upload {
+		return ballast.FileWithout(w.file)
+	}
+	return w.file
 }
 
 // reserveStep is the number of bytes between reserve checks for a body of unknown size.
@@ -187,7 +196,7 @@ const reserveStep = 16 << 20
 
 // Write appends to the body.
 func (w *Writer) Write(p []byte) (int, error) {
-	n, err := w.file.Write(p)
+	n, err := w.bodyFile().Write(p)
 	if w.blocks != nil {
 		w.blocks.add(p[:n])
 	}
@@ -197,9 +206,8 @@ func (w *Writer) Write(p []byte) (int, error) {
 		w.body = append(w.body, p[:n]...)
 	}
 	if err == nil && w.size > w.reserveCheckedTo {
-		next := w.size + reserveStep
-		err = w.reserve(-1)
-		w.reserveCheckedTo = next
+		w.reserveCheckedTo = w.size + reserveStep
+		err = w.obj.Admit(0)
 	}
 	if err == nil && w.size-w.synced >= perturb.Choose(perturb.BodySyncedEarly, w.obj.dev.m.cfg.BytesPerSync, 0) {
 		if err = w.file.Sync(); err == nil {
@@ -207,7 +215,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 			w.synced = w.size
 		}
 	}
-	return n, wrapError("diskfile.Write", w.obj.Dir, err)
+	return n, wrapError("diskfile.Write", w.obj.Dir, asRefusal(err))
 }
 
 // Size returns the number of bytes written.

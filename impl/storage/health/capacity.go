@@ -19,12 +19,8 @@ type Space struct {
 }
 
 func spaceOf(fsys host.FS, device string, st host.StatFS, r devices.Reserve) *Space {
-	reserve := r.Value
-	if r.Percent {
-		reserve *= float64(st.Total) / 100
-	}
 	mounted, _ := fsys.IsMount(device) // false after an error
-	return &Space{Total: st.Total, Used: st.Total - min(st.Free, st.Total), Free: st.Avail - uint64(min(reserve, float64(st.Avail))), Directory: !mounted}
+	return &Space{Total: st.Total, Used: st.Total - min(st.Free, st.Total), Free: st.Avail - min(uint64(r.Bytes(st)), st.Avail), Directory: !mounted}
 }
 
 // Capacity adds up the space on the devices of a storage policy, in bytes. It includes what other policies

@@ -13,6 +13,7 @@ import (
 	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/perturb"
+	"apus/impl/storage/ballast"
 )
 
 // Device is the interface through which a Log acts on its device.
@@ -63,6 +64,7 @@ const (
 // one file system share a Writer, regardless of who opened them. Open does no I/O.
 func Open(fsys host.FS, dir string, device Device, size int64) *Log {
 	cfg := Config{SegmentSize: size, Idle: idle, MaxAge: maxAge}
+	fsys = ballast.Without(fsys) // a full device does without the log
 	c, ok := fsys.(host.Committer)
 	if !ok {
 		w := NewWriter(fsys, cfg)

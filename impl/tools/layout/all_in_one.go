@@ -57,6 +57,14 @@ func (a AllInOne) Configure(l *Cluster) {
 	}
 }
 
+// SetBallast sets the option ballast_mb of all storage servers.
+func (c *Cluster) SetBallast(megabytes int) {
+	option := fmt.Sprint("ballast_mb = ", megabytes)
+	for _, options := range []*[]string{&c.Object, &c.Container, &c.Account} {
+		*options = append(slices.Clip(*options), option)
+	}
+}
+
 // waitForBusyNodes makes servers wait for each other. The default timeouts let a cluster continue
 // without a failed machine, at the price of stale listings. In one process a slow node is only as
 // busy as all the others, and a stopped one refuses connections at once.

@@ -74,6 +74,7 @@ const (
 	ServiceUnavailable                Code = "ServiceUnavailable"
 	SignatureDoesNotMatch             Code = "SignatureDoesNotMatch"
 	SlowDown                          Code = "SlowDown"
+	StorageFull                       Code = "XMinioStorageFull"
 	ExpiredToken                      Code = "ExpiredToken"
 	InvalidToken                      Code = "InvalidToken"
 	UnexpectedContent                 Code = "UnexpectedContent"
@@ -163,6 +164,7 @@ var table = map[Code]codeInfo{
 	ExpiredToken:                      {http.StatusBadRequest, "The provided token has expired.", ""},
 	InvalidToken:                      {http.StatusBadRequest, "The provided token is malformed or otherwise invalid.", ""},
 	SlowDown:                          {http.StatusServiceUnavailable, "Please reduce your request rate.", ""},
+	StorageFull:                       {http.StatusInsufficientStorage, "The storage is full.", ""},
 	UnexpectedContent:                 {http.StatusBadRequest, "This request does not support content.", ""},
 	UnresolvableGrantByEmail:          {http.StatusBadRequest, "The email address you provided does not match any account on record.", ""},
 	UserKeyMustBeSpecified:            {http.StatusBadRequest, "The bucket POST must contain the specified field name. If it is specified, please check the order of the fields.", ""},
