@@ -128,7 +128,7 @@ func dirsOnDevices(roots []string) (found []ownedDir) {
 		for _, device := range devices {
 			dir := filepath.Join(root, device.Name())
 			found = append(found, ownerOf(dir, false)...)
-			for _, name := range []string{"accounts", "containers", "objects*", "async_pending*", "tmp*", "redo_log", "ballast"} {
+			for _, name := range []string{"accounts", "containers", "objects*", "async_pending*", "tmp*", "redo_log", "update_slots", "ballast"} {
 				paths, _ := filepath.Glob(filepath.Join(escapeGlob(dir), name)) // the pattern is valid
 				for _, p := range paths {
 					found = append(found, ownerOf(p, true)...)

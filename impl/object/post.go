@@ -72,13 +72,21 @@ func (c *call) replaceMetadata() *web.Response {
 	}
 	contentType := c.chooseContentType(f, md, typeTime)
 	assertPost(f, md, ts, contentType)
+	listed := listedType(f, contentType)
+	if err := c.prepareRow(http.MethodPut, c.postRow(f, md, contentType.time, listed)); err != nil {
+		return c.errorResponse(err)
+	}
 	if err := c.obj.WriteMetadata(ts, md); err != nil {
 		return c.commitErrorResponse(err)
 	}
-	listed := listedType(f, contentType)
-	if resp := c.updateContainers(queue, http.MethodPut, c.postRow(f, md, contentType.time, listed)); resp != nil {
+	if resp := c.updateContainers(queue); resp != nil {
 		return resp
 	}
+	return c.postResponse(f, listed)
+}
+
+// postResponse returns the response to a POST that has replaced the metadata of f.
+func (c *call) postResponse(f *diskfile.File, listed string) *web.Response {
 	resp := web.NewResponse(http.StatusAccepted)
 	resp.Header.Set(swift.BackendContentType, listed)
 	if c.policy.Strong { // the vote is cast later, and may be for newer data than the sysmeta
@@ -194,6 +202,7 @@ func (c *call) delete(ctx context.Context) *web.Response {
 	}
 	if old.time.Before(c.time) {
 		c.checkMetadataAtCommit(c.s.host.Clock.Now()) // the timestamp may be backdated
+		c.prepareDeletedRow()
 		if err := c.obj.Delete(c.time); swift.Is(err, swift.Conflict) {
 			// A newer write committed in the meantime. Retry, to respond as if it had been
 			// there from the start; it remains newer, so there is only one retry. For a
@@ -203,8 +212,7 @@ func (c *call) delete(ctx context.Context) *web.Response {
 		} else if err != nil {
 			return c.commitErrorResponse(err)
 		}
-		row := map[string]string{"X-Timestamp": c.time.Internal()}
-		if resp := c.updateContainers(c.dequeueUpdates(md.DeleteAt(), 0), http.MethodDelete, row); resp != nil {
+		if resp := c.updateContainers(c.dequeueUpdates(md.DeleteAt(), 0)); resp != nil {
 			return resp
 		}
 	}

@@ -62,30 +62,31 @@ func (c *call) put(_ context.Context) *web.Response {
 	}
 	defer w.Close()
 	c.checkMetadataAtCommit(c.time.Time()) // the proxy has chosen the timestamp before the upload, of which this request may be only the last step
-	md, footers, resp := c.store(w, size)
+	md, resp := c.store(w, size)
 	if resp != nil {
 		return resp
 	}
-	return c.finishPut(old, md, footers)
+	return c.finishPut(old, md)
 }
 
 // store writes the body and commits it.
-func (c *call) store(w *diskfile.Writer, size int64) (md, footers diskfile.Metadata, resp *web.Response) {
+func (c *call) store(w *diskfile.Writer, size int64) (md diskfile.Metadata, resp *web.Response) {
 	up, err := c.openUpload(size)
 	if err != nil {
-		return nil, nil, c.errorResponse(err)
+		return nil, c.errorResponse(err)
 	}
 	if resp := c.receive(w, up.object, size); resp != nil {
-		return nil, nil, resp
+		return nil, resp
 	}
 	if err := assert.Check(size < 0 || w.Size() == size, "a stored body has its declared size"); err != nil {
-		return nil, nil, c.errorResponse(err)
+		return nil, c.errorResponse(err)
 	}
-	if footers, err = up.footers(); err != nil {
-		return nil, nil, c.errorResponse(err)
+	footers, err := up.footers()
+	if err != nil {
+		return nil, c.errorResponse(err)
 	}
 	if err := c.readBallot(w, footers); err != nil {
-		return nil, nil, c.errorResponse(err)
+		return nil, c.errorResponse(err)
 	}
 	md = c.metadata()
 	for _, k := range slices.Sorted(maps.Keys(footers)) {
@@ -102,16 +103,24 @@ func (c *call) store(w *diskfile.Writer, size int64) (md, footers diskfile.Metad
 		want = c.Header.Get("Etag")
 	}
 	if want = web.BareETag(strings.TrimSpace(want)); want != "" && !strings.EqualFold(want, w.ETag()) {
-		return nil, nil, web.NewResponse(http.StatusUnprocessableEntity)
+		return nil, web.NewResponse(http.StatusUnprocessableEntity)
 	}
 	if resp := c.enqueue(md, md.DeleteAt()); resp != nil {
-		return nil, nil, resp
+		return nil, resp
+	}
+	row := map[string]string{
+		"X-Size": md[diskfile.KeyContentLength], "X-Content-Type": md[diskfile.KeyContentType],
+		"X-Timestamp": c.time.Internal(), "X-Etag": md[diskfile.KeyETag],
+	}
+	swift.ApplyUpdateOverrides(row, c.joinedHeaders(), footers)
+	if err := c.prepareRow(http.MethodPut, row); err != nil {
+		return nil, c.errorResponse(err)
 	}
 	resp = c.commit(w, up, md)
 	if resp != nil && resp.Status == http.StatusConflict && c.policy.EC == nil {
 		resp.Header.Set("Etag", `"`+w.ETag()+`"`) // S3 clients get the ETag of a superseded write too
 	}
-	return md, footers, resp
+	return md, resp
 }
 
 // commit commits the written data. The object takes effect only after the proxy's
@@ -145,17 +154,12 @@ func (c *call) commit(w *diskfile.Writer, up *upload, md diskfile.Metadata) *web
 
 // finishPut removes the previous row from the expirer's queue and updates the containers after an
 // object is stored, and returns the response.
-func (c *call) finishPut(old priorState, md, footers diskfile.Metadata) *web.Response {
+func (c *call) finishPut(old priorState, md diskfile.Metadata) *web.Response {
 	var before int64
 	if old.file != nil {
 		before = old.file.Metadata.DeleteAt()
 	}
-	row := map[string]string{
-		"X-Size": md[diskfile.KeyContentLength], "X-Content-Type": md[diskfile.KeyContentType],
-		"X-Timestamp": c.time.Internal(), "X-Etag": md[diskfile.KeyETag],
-	}
-	swift.ApplyUpdateOverrides(row, c.joinedHeaders(), footers)
-	if resp := c.updateContainers(c.dequeueUpdates(before, md.DeleteAt()), http.MethodPut, row); resp != nil {
+	if resp := c.updateContainers(c.dequeueUpdates(before, md.DeleteAt())); resp != nil {
 		return resp
 	}
 	resp := web.NewResponse(http.StatusCreated)

@@ -9,7 +9,8 @@
 // After a write, the server updates the containers named by
 // X-Container-{Host,Partition,Device}. It responds once they have responded, or after
 // container_update_timeout; slower updates continue in the background. A failed update is
-// saved in async_pending for the object-updater.
+// saved in async_pending for the object-updater. Until then the update is in a slot on the
+// device, from which the server sends it again after a crash.
 package object
 
 import (
@@ -53,6 +54,7 @@ type Server struct {
 	disks  *diskfile.Manager
 
 	updates    *updates
+	resender   *resender
 	senders    chan struct{} // semaphore that limits concurrent SSYNC requests; nil if unlimited
 	ssyncSlots deviceSlots   // limits concurrent SSYNC requests per device
 	joined     sync.Map      // the last voter membership that was read for each partition
@@ -126,19 +128,25 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (
 	}
 	client := backend.New(h.NodeNet(), backend.Config{ConnTimeout: s.cfg.connTimeout, NodeTimeout: s.cfg.nodeTimeout})
 	s.updates = newUpdates(client)
+	s.resender = newResender(s)
+	s.disks.SlotAbandoned = s.resender.schedule
 	if n := s.cfg.ssync.concurrency; n > 0 {
 		s.senders = make(chan struct{}, n)
 	}
 	return s, nil
 }
 
-// Recover replays each device's write-ahead log after a crash. Call it before the server
-// accepts connections.
-func (s *Server) Recover(ctx context.Context) { s.disks.Recover(ctx) }
+// Recover replays each device's write-ahead log after a crash, and sends the container updates that the
+// crash has interrupted, waiting up to node_timeout for their servers. Call it before the server accepts connections.
+func (s *Server) Recover(ctx context.Context) {
+	s.disks.Recover(ctx)
+	s.resender.scanScheduled(ctx)
+}
 
 // Close waits for container updates in progress and checkpoints the devices. If ctx ends
 // first, the remaining updates are aborted and saved in async_pending.
 func (s *Server) Close(ctx context.Context) error {
+	s.resender.close()
 	return errors.Join(s.updates.close(ctx), s.disks.Close())
 }
 
@@ -161,6 +169,7 @@ type call struct {
 	// unansweredRows counts the conditional rows to which no container server has responded.
 	unansweredRows atomic.Int32
 	rowVotes       rowVotes
+	rowUpdates     []update // set by prepareRow
 }
 
 type method struct {
@@ -254,7 +263,9 @@ func (s *Server) handle(ctx context.Context, req *web.Request) *web.Response {
 		req.Header = req.Header.Clone()
 		delete(req.Header, quorum.Header)
 	}
-	resp := m.run(c, ctx)
+	var resp *web.Response
+	defer func() { c.releaseSlot(resp) }()
+	resp = m.run(c, ctx)
 	if votes && m.write {
 		c.addVote(power, resp)
 	}

@@ -132,6 +132,8 @@ type update struct {
 	unanswered *atomic.Int32
 	// votes, if not nil, receives the vote of the container server that stores the row.
 	votes *rowVotes
+	// slot, if not nil, keeps the update until it is delivered or in async_pending.
+	slot *sharedSlot
 }
 
 // refusal records that a deleted container has refused a row of a request.
@@ -156,10 +158,12 @@ func (r *refusal) respond() bool {
 	return r.refused
 }
 
-// updateContainers sends the updates for the expirer's queue and for the object's listing row.
+// updateContainers sends the updates for the expirer's queue and those of prepareRow.
 // It returns an error response if an update was neither delivered nor saved in async_pending.
-func (c *call) updateContainers(queue []update, op string, row map[string]string) *web.Response {
-	if err := c.s.send(append(queue, c.containerUpdates(op, row)...)); err != nil {
+func (c *call) updateContainers(queue []update) *web.Response {
+	shareSlot(c.obj.Slot, c.rowUpdates)
+	c.obj.Slot = nil
+	if err := c.s.send(append(queue, c.rowUpdates...)); err != nil {
 		resp := c.errorResponse(err)
 		resp.Header.Set(swift.BackendStored, "true")
 		return resp
@@ -306,15 +310,22 @@ func (s *Server) sendUntil(list []update, enough func() bool) error {
 
 // deliver sends the row, or saves it in async_pending if that fails.
 func (u *update) deliver(ctx context.Context) error {
-	return panics.Catch(u.s.log, "a container update", func() error { return u.sendOrQueue(ctx) }, "txn", u.txn)
+	err := panics.Catch(u.s.log, "a container update", func() error { return u.sendOrQueue(ctx) }, "txn", u.txn)
+	u.slot.finish(err)
+	return err
 }
 
 func (u *update) sendOrQueue(ctx context.Context) error {
-	if u.host != "" && u.part != "" && u.device != "" {
-		if u.trySend(ctx) {
-			return nil
-		}
+	if u.hasServer() && u.trySend(ctx) {
+		return nil
 	}
+	return u.queue()
+}
+
+func (u *update) hasServer() bool { return u.host != "" && u.part != "" && u.device != "" }
+
+// queue saves the update in async_pending.
+func (u *update) queue() error {
 	headers := make(map[string]string, len(u.header))
 	for k, v := range headerValues(u.header) {
 		headers[swift.Title(k)] = v
@@ -336,15 +347,19 @@ func (u *update) sendOrQueue(ctx context.Context) error {
 	}
 	if err != nil {
 		rare.UpdateLost.Hit()
-		u.log(slog.LevelError, "container update is lost", slog.Any("error", err))
+		msg := "container update is lost"
+		if u.slot != nil {
+			msg = "cannot save a container update in async_pending; it stays in its slot"
+		}
+		u.log(slog.LevelError, msg, slog.Any("error", err))
 		return err
 	}
 	u.s.events.EmitAsyncUpdate(event.AsyncUpdate{Path: u.object.String()})
 	return nil
 }
 
-// trySend sends the row to the container server and reports whether it needs no retry.
-func (u *update) trySend(ctx context.Context) bool {
+// request returns the request to the container server.
+func (u *update) request() *backend.Request {
 	target := u.path
 	if target == "" {
 		target = u.object.Account + "/" + u.object.Container
@@ -356,10 +371,15 @@ func (u *update) trySend(ctx context.Context) bool {
 	if u.votes != nil {
 		h.Set(quorum.Header, "0")
 	}
-	resp, err := u.s.updates.client.Do(ctx, &backend.Request{
+	return &backend.Request{
 		Method: u.op, Addr: u.host, Path: "/" + u.device + "/" + u.part + "/" + target + "/" + u.object.Object,
 		Header: h,
-	})
+	}
+}
+
+// trySend sends the row to the container server and reports whether it needs no retry.
+func (u *update) trySend(ctx context.Context) bool {
+	resp, err := u.s.updates.client.Do(ctx, u.request())
 	if u.unanswered != nil && !swift.Is(err, swift.Timeout) {
 		defer u.unanswered.Add(-1)
 	}

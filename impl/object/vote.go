@@ -140,6 +140,7 @@ func (c *call) deletePromised() *web.Response {
 		return web.NewResponse(http.StatusForbidden)
 	}
 	c.checkMetadataAtCommit(c.s.host.Clock.Now())
+	c.prepareDeletedRow()
 	if err := c.obj.DeletePromised(c.time, c.promised); err != nil {
 		return c.commitErrorResponse(err)
 	}
@@ -147,8 +148,7 @@ func (c *call) deletePromised() *web.Response {
 	if old.file != nil {
 		before = old.file.Metadata.DeleteAt()
 	}
-	row := map[string]string{"X-Timestamp": c.time.Internal()}
-	if resp := c.updateContainers(c.dequeueUpdates(before, 0), http.MethodDelete, row); resp != nil {
+	if resp := c.updateContainers(c.dequeueUpdates(before, 0)); resp != nil {
 		return resp
 	}
 	resp = web.NewResponse(http.StatusNoContent)

@@ -252,8 +252,8 @@ func lostWriteBugs() []Mutant {
 			Options: map[string]string{"plan": isolatedNodes},
 			Edits: []Edit{{
 				"impl/object/update.go",
-				"\t\tif u.trySend(ctx) {\n\t\t\treturn nil\n\t\t}\n",
-				"\t\tu.trySend(ctx)\n\t\treturn nil\n",
+				"\tif u.hasServer() && u.trySend(ctx) {\n",
+				"\tif u.hasServer() {\n\t\tu.trySend(ctx)\n",
 			}},
 		},
 	}

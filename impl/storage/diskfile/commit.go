@@ -84,14 +84,15 @@ func (w *Writer) storeMetadata(ts swift.Timestamp, md Metadata) (Name, error) {
 	return name, err
 }
 
-// syncContent makes the file and its line in hashes.invalid durable.
+// syncContent makes the file, its line in hashes.invalid and its update slot durable.
 func (w *Writer) syncContent() error {
 	if err := w.invalidation.write(); err != nil {
 		return err
 	}
+	syncFiles := func() error { return concurrently(w.invalidation.sync, w.file.Sync) }
 	err := w.obj.dev.commit(
-		func() error { return concurrently(w.invalidation.sync, w.file.Sync) },
-		func() error { return errors.Join(w.invalidation.checkSynced(), w.file.Settled()) },
+		func() error { return w.obj.Slot.syncWith(syncFiles) },
+		func() error { return errors.Join(w.invalidation.checkSynced(), w.file.Settled(), w.obj.Slot.settled()) },
 	)
 	w.contentSynced = err == nil
 	if err == nil && w.size >= dropCacheMinSize {
@@ -337,7 +338,7 @@ func (w *Writer) appendToLog(file string) (*redolog.Entry, error) {
 		w.assertRecord(file)
 	}
 	d := w.obj.dev
-	entry, err := d.log.Append(w.record(file)...)
+	entry, err := d.log.AppendWith(w.obj.Slot.record(), w.record(file)...)
 	if err == nil {
 		return entry, nil
 	}

@@ -50,6 +50,9 @@ func (o *Object) deleteInPlace(ts swift.Timestamp) bool {
 	if o.syncFile(have.Data.File) != nil { // it may be durable only in the write-ahead log, which would not restore the tombstone
 		return false
 	}
+	if o.Slot != nil {
+		_ = o.Slot.file.Sync() // freeing space matters more than a row that a power cut may leave
+	}
 	l := o.newInvalidation()
 	defer l.close()
 	if l.ensureOrDropHashes() != nil { // with a stale suffix hash, no replicator would send the tombstone

@@ -80,6 +80,21 @@
 // Records that cannot be replayed on a full, read-only or failing device stay pending. Their
 // objects can be written but not read ([ReplayPendingError]); other objects are unaffected.
 //
+// # Update slots
+//
+// The container update of a write in progress is kept in a file that its writer has locked (format version 14):
+//
+//	<device>/update_slots/<number>
+//
+// The file has a CRC-32 of what follows, a sequence number (8 bytes), the length of the update (4 bytes, zero
+// in a free slot), all little-endian, and the update as package object encodes it. A device has as many slots
+// as it has had concurrent writes. They are overwritten in place, so that using one takes no space.
+//
+// A slot is durable before its write takes effect: it is either synced together with the content, or copied into
+// the log as an optional record. A checkpoint syncs it like any other file, and so never waits for a container
+// server. Replay restores only the last update of each slot, because reuse proves that the earlier ones were
+// finished. A slot that has an update but no lock is abandoned; its write may or may not have taken effect.
+//
 // # Replacing metadata
 //
 // Only [Device.ReplaceMetadata] changes what a name refers to, to retire a root secret. It builds

@@ -87,6 +87,9 @@ const maxChunk = 64 << 20
 
 // Manager manages the devices of a machine.
 type Manager struct {
+	// SlotAbandoned, if set before the first use, is called when a device may have abandoned slots. It must not block.
+	SlotAbandoned func(device string)
+
 	ballotsParser caspaxos.Parser
 	opened        statcache.Cache[cachedFile]          // by hash directory
 	memberships   statcache.Cache[caspaxos.Membership] // of ballots files without promises
@@ -128,6 +131,8 @@ type Device struct {
 	sums          hashSums           // of partitions
 	xfsInodeSize  atomic.Uint32      // as of the initial sync
 	noTables      atomic.Bool        // of packed tombstones; none can appear, because Config.PackTombstones is off
+
+	slots slotTable
 
 	ballots        lockTable   // by file
 	ballotsTables  lockTable   // a single lock, held while ballots files are created, split or removed
@@ -224,6 +229,7 @@ func (d *Device) prepare() error {
 	}
 	_, err := d.fs.Stat(d.packedDir())
 	d.noTables.Store(!d.m.cfg.PackTombstones && notExist(err))
+	d.reportEarlierSlots()
 	d.synced.Store(true)
 	return nil
 }

@@ -26,6 +26,8 @@ type Object struct {
 	CheckMeta func(Metadata) error
 	// CheckQuarantine, if set, is called before the object is quarantined as corrupt. An error prevents that.
 	CheckQuarantine func() error
+	// Slot, if set, is durable before a write takes effect.
+	Slot *Slot
 
 	dev  *Device
 	isEC bool // the policy is erasure-coded

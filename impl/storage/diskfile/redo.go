@@ -114,6 +114,9 @@ func parseRecord(record []byte) (r logRecord, err error) {
 // it.
 func (l *logDevice) Replay(record []byte, durably bool) (file string, err error) {
 	d := (*Device)(l)
+	if slot, err := redolog.CutHead(record, slotRecordVersion, 4); err == nil {
+		return "", d.replaySlot(slot, durably)
+	}
 	r, err := parseRecord(record)
 	if err != nil {
 		return "", err

@@ -82,11 +82,11 @@ func (l *Log) copyRecords(to, from host.File, count int, keep map[string]bool) e
 	}
 	device, _ := parseName(path.Base(from.Name()))
 	size, seen := int64(headerSize), 0
-	err := each(from, device, func(record []byte) error {
-		if seen++; !keep[l.key(record)] {
+	err := eachFrame(from, device, func(r frame) error {
+		if seen++; !keep[l.key(r.payload)] {
 			return nil
 		}
-		frame := appendFrame(nil, kindRecord, record)
+		frame := appendFrame(nil, r.kind, r.payload)
 		finishFrames(frame, head[len(magic):], size, func(int) uint16 { return device })
 		n, err := to.WriteAt(frame, size)
 		size += int64(n)

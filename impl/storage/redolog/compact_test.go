@@ -99,3 +99,26 @@ func TestCompactionFailsAnywhere(t *testing.T) {
 		})
 	}
 }
+
+// Optional records are replayed, and stay optional through a compaction, so that earlier releases can read the log.
+func TestOptionalRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine(t, 1)
+		for _, pair := range [][2]string{{"k2", "k3"}, {"x1", "x2"}} {
+			_, err := m.a.AppendWith([]byte(pair[0]), []byte(pair[1]))
+			must(t, err)
+		}
+		m = boot(m.PowerCut(disk.DropUnsynced), config)
+		defer m.a.Close()
+		m.Disk("/").SetRule("stuck", unwritable)
+		must(t, m.a.Ready())
+		if got := m.a.records(t); !slices.Equal(got, []string{"k3"}) {
+			t.Errorf("the log has %q", got)
+		}
+		m.Disk("/").ClearRule("stuck")
+		must(t, m.a.Recover())
+		if got := m.a.files(t); !slices.Equal(got, []string{"k2", "k3", "x1", "x2"}) {
+			t.Errorf("found %q", got)
+		}
+	})
+}

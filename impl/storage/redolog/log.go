@@ -104,8 +104,12 @@ var (
 // caller must then apply the write, at the latest by the time its Device.FinishWrites returns, and
 // call the Entry's Done, or Void if that fails. After an error the record may or may not be
 // replayed later.
-func (l *Log) Append(parts ...[]byte) (*Entry, error) {
-	size := 0
+func (l *Log) Append(parts ...[]byte) (*Entry, error) { return l.AppendWith(nil, parts...) }
+
+// AppendWith is like Append, but puts an optional record before the record, unless that is nil. The caller
+// has already applied its write. Only Device.Replay sees optional records, and Void does not cancel them.
+func (l *Log) AppendWith(optional []byte, parts ...[]byte) (*Entry, error) {
+	size := len(optional)
 	for _, p := range parts {
 		size += len(p)
 	}
@@ -126,7 +130,7 @@ func (l *Log) Append(parts ...[]byte) (*Entry, error) {
 		if err != nil {
 			return nil, err
 		}
-		if e, err := w.append(l, parts); !errors.Is(err, errUnshared) {
+		if e, err := w.append(l, optional, parts); !errors.Is(err, errUnshared) {
 			return e, err
 		}
 	}

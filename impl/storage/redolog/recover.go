@@ -91,13 +91,13 @@ func (l *Log) replayOnce(locked bool) (done replayResult, retry bool) {
 	keys, failedKeys := make([][]string, len(left)), map[string]bool{}
 	for i, f := range left {
 		device, _ := parseName(path.Base(f.Name()))
-		err := each(f, device, func(record []byte) error {
-			file, err := l.device.Replay(record, durably)
+		err := eachFrame(f, device, func(r frame) error {
+			file, err := l.device.Replay(r.payload, durably)
 			if errors.Is(err, ErrRecord) {
 				return err
 			}
 			all.addPending(path.Dir(l.dir), file)
-			key := l.key(record)
+			key := l.key(r.payload)
 			keys[i] = append(keys[i], key)
 			if err != nil {
 				failedKeys[key] = true

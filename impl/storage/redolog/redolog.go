@@ -44,7 +44,8 @@
 //	length   uint32   of the payload
 //	checksum uint32   CRC-32C of the salt, the record's offset (uint64) and the following fields
 //	device   uint16   index of the device
-//	kind     byte     1: a record; 2: the payload is the offset (uint64) of a voided record
+//	kind     byte     1: a record; 2: the payload is the offset (uint64) of a voided record;
+//	                  3: an optional record, which releases before format version 14 skip
 //	payload
 //
 // The first incomplete record ends the segment: it was being written at the power cut and was
@@ -83,8 +84,9 @@ const (
 	copySuffix    = ".tmp" // appended to the directory's name for a segment that is being compacted
 	lockName      = ".lock"
 
-	kindRecord = 1
-	kindVoid   = 2
+	kindRecord   = 1
+	kindVoid     = 2
+	kindOptional = 3
 )
 
 // MaxRecord is the maximum size of a record in bytes.
@@ -230,6 +232,16 @@ func readFull(f host.File, p []byte, at int64) error {
 
 // each calls do, in order, with every record of a device that has not been voided.
 func each(f host.File, device uint16, do func(record []byte) error) error {
+	return eachFrame(f, device, func(r frame) error {
+		if r.kind == kindOptional {
+			return nil
+		}
+		return do(r.payload)
+	})
+}
+
+// eachFrame is like each, but includes the optional records.
+func eachFrame(f host.File, device uint16, do func(frame) error) error {
 	void := map[int64]bool{}
 	if err := scan(f, func(r frame) error {
 		if at, ok := r.voids(); ok {
@@ -240,10 +252,11 @@ func each(f host.File, device uint16, do func(record []byte) error) error {
 		return err
 	}
 	return scan(f, func(r frame) error {
-		if r.kind != kindRecord || r.device != device || void[r.at] {
+		isRecord := r.kind == kindRecord || r.kind == kindOptional
+		if !isRecord || r.device != device || void[r.at] {
 			return nil
 		}
-		return do(r.payload)
+		return do(r)
 	})
 }
 

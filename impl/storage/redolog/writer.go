@@ -54,12 +54,13 @@ type Writer struct {
 
 // batch is a group of records that become durable together.
 type batch struct {
-	buf    []byte
-	owners []*Log        // of each record
-	done   chan struct{} // closed when the fields below are valid
-	seg    *segment
-	base   int64
-	err    error
+	buf     []byte
+	owners  []*Log        // of each record
+	entries int           // the number of records that are not optional
+	done    chan struct{} // closed when the fields below are valid
+	seg     *segment
+	base    int64
+	err     error
 }
 
 // NewWriter returns a Writer. It does no I/O.
@@ -67,8 +68,8 @@ func NewWriter(fsys host.FS, cfg Config) *Writer {
 	return &Writer{fs: fsys, cfg: cfg, id: rand.Uint64(), writeLock: make(chan struct{}, 1), checkpointLock: make(chan struct{}, 1)}
 }
 
-func (w *Writer) append(l *Log, parts [][]byte) (*Entry, error) {
-	b, at := w.enqueue(l, parts)
+func (w *Writer) append(l *Log, optional []byte, parts [][]byte) (*Entry, error) {
+	b, at := w.enqueue(l, optional, parts)
 	select {
 	case <-b.done:
 	case w.writeLock <- struct{}{}:
@@ -86,7 +87,7 @@ func (w *Writer) append(l *Log, parts [][]byte) (*Entry, error) {
 }
 
 // enqueue adds a record to the next batch and returns its offset in the batch's buffer.
-func (w *Writer) enqueue(l *Log, parts [][]byte) (b *batch, at int) {
+func (w *Writer) enqueue(l *Log, optional []byte, parts [][]byte) (b *batch, at int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.mu.next == nil {
@@ -94,6 +95,10 @@ func (w *Writer) enqueue(l *Log, parts [][]byte) (b *batch, at int) {
 		w.mu.spare = nil
 	}
 	b = w.mu.next
+	if optional != nil {
+		b.buf, b.owners = appendFrame(b.buf, kindOptional, optional), append(b.owners, l)
+	}
+	b.entries++
 	at = len(b.buf)
 	b.buf = appendFrame(b.buf, kindRecord, parts...)
 	b.owners = append(b.owners, l)
@@ -133,8 +138,8 @@ func (w *Writer) write(b *batch) (s *segment, base int64, err error) {
 		w.seal()
 		return nil, 0, err
 	}
-	s.unapplied.Add(len(b.owners))
-	s.entries.Add(int64(len(b.owners)))
+	s.unapplied.Add(b.entries)
+	s.entries.Add(int64(b.entries))
 	assert.That(s.size == base+int64(len(b.buf)), "records follow each other without gaps")
 	if s.size >= w.cfg.SegmentSize || perturb.LogCheckpointEarly.Taken() {
 		w.seal()
