@@ -70,6 +70,8 @@ allow_object_versioning = true
 interval = 300
 [container-auditor]
 interval = 300
+[object-updater]
+interval = 30
 [object-expirer]
 dequeue_from_legacy = true
 s3_lifecycle_interval = 3600

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/host"
@@ -16,13 +17,12 @@ import (
 )
 
 const (
-	// resendPause separates the scans of a device that has abandoned slots, and the later attempts of an update.
-	resendPause = 5 * time.Second
-	// startupPause separates the first attempts, while the container server is probably starting too.
-	startupPause = 100 * time.Millisecond
-	// resendPeriod is how long an update waits for its container server, or for the confirmation of its
-	// fragment. By then the object-updater or the reconstructor has made a pass.
-	resendPeriod = 10 * time.Minute
+	// A device is scanned scanDelay after a slot is abandoned, or rescanDelay after a scan has failed to finish one.
+	scanDelay, rescanDelay = time.Second, 10 * time.Second
+	// resendPause separates the attempts to reach a container server, which is probably starting too.
+	resendPause = 100 * time.Millisecond
+	// confirmationWait is how long an update waits at least for the reconstructor to confirm its fragment.
+	confirmationWait = 10 * time.Minute
 )
 
 // resender sends the container updates in abandoned slots. It is idle unless there are any.
@@ -31,6 +31,7 @@ type resender struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+	scans   atomic.Int32 // in progress
 	mu      struct {
 		sync.Mutex
 		scheduled map[string]bool // by device
@@ -56,7 +57,7 @@ func (r *resender) spawn(do func()) {
 	r.running.Go(func() { panics.Run(r.s.log, "resending container updates", do) })
 }
 
-// schedule scans a device after resendPause.
+// schedule scans a device soon.
 func (r *resender) schedule(device string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -64,7 +65,11 @@ func (r *resender) schedule(device string) {
 		return
 	}
 	r.mu.scheduled[device] = true
-	time.AfterFunc(resendPause, func() {
+	delay := scanDelay
+	if r.scans.Load() > 0 {
+		delay = rescanDelay
+	}
+	time.AfterFunc(delay, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if delete(r.mu.scheduled, device); r.ctx.Err() == nil {
@@ -97,14 +102,15 @@ func (r *resender) scanScheduled(ctx context.Context) {
 
 // scan returns when the abandoned updates of a device are delivered, in async_pending, or left for another scan.
 func (r *resender) scan(device string) {
+	r.scans.Add(1)
+	defer r.scans.Add(-1)
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	dev, err := r.s.disks.Device(device)
 	if err == nil {
 		err = dev.EachAbandonedSlot(func(slot *diskfile.Slot) {
 			for _, u := range r.updatesToSend(dev, slot) {
-				sending.Add(1)
-				r.spawn(func() { u.resend(r.ctx, sending.Done) })
+				sending.Go(func() { u.resend(r.ctx) })
 			}
 		})
 	}
@@ -128,13 +134,16 @@ func (r *resender) updatesToSend(dev *diskfile.Device, slot *diskfile.Slot) []up
 		return list
 	}
 	unconfirmed := false
-	if err == nil && obj.Policy.EC != nil && slot.Age() < resendPeriod { // a node without an update may have confirmed the write
+	if err == nil && obj.Policy.EC != nil && slot.Age() < confirmationWait { // a node without an update may have confirmed the write
 		prefer := []diskfile.Preference{{Timestamp: list[0].timestamp("X-Timestamp")}}
 		unconfirmed, err = list[0].isStored(obj, diskfile.FragmentPrefs{Unconfirmed: true, Prefer: prefer})
 	}
-	if unconfirmed || err != nil {
+	switch {
+	case err != nil:
 		slot.Abandon()
-	} else {
+	case unconfirmed:
+		slot.AwaitConfirmation()
+	default:
 		slot.Free()
 	}
 	return nil
@@ -177,42 +186,27 @@ func (u *update) timestamp(header string) swift.Timestamp {
 	return ts
 }
 
-// resend delivers an abandoned update or saves it in async_pending, and then calls saved. It goes on trying
-// a container server that is unavailable, because the object-updater's next pass may be minutes away.
-func (u *update) resend(ctx context.Context, saved func()) {
-	status := http.StatusNotFound // if the proxy has named no server
-	err := panics.Catch(u.s.log, "a container update", func() error {
-		if u.hasServer() {
-			status = u.retry(ctx, u.s.cfg.nodeTimeout, startupPause, func(status int) bool { return status == noResponse })
-		}
-		if status/100 == 2 {
+// resend delivers an abandoned update or saves it in async_pending.
+func (u *update) resend(ctx context.Context) {
+	u.slot.finish(panics.Catch(u.s.log, "a container update", func() error {
+		if u.hasServer() && u.sendWhenReachable(ctx) {
 			return nil
 		}
 		return u.queue()
-	})
-	u.slot.finish(err)
-	saved()
-	unavailable := func(status int) bool { return status == noResponse || status >= http.StatusInternalServerError }
-	if err == nil && unavailable(status) {
-		u.retry(ctx, resendPeriod, resendPause, unavailable)
-	}
+	}))
 }
 
-// noResponse is the status of a request that has got none.
-const noResponse = 0
-
-// retry sends the row until again returns false or the period ends, and returns the last status.
-func (u *update) retry(ctx context.Context, period, pause time.Duration, again func(status int) bool) int {
-	ctx, cancel := context.WithTimeout(ctx, period)
+// sendWhenReachable waits up to node_timeout for a response of the container server, and reports whether that has stored the row.
+func (u *update) sendWhenReachable(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, u.s.cfg.nodeTimeout)
 	defer cancel()
 	for {
-		status := noResponse
 		if resp, err := u.s.updates.client.Do(ctx, u.request()); err == nil {
-			status = resp.Status
 			resp.Discard()
+			return resp.OK()
 		}
-		if !again(status) || host.Sleep(ctx, pause) != nil {
-			return status
+		if host.Sleep(ctx, resendPause) != nil {
+			return false
 		}
 	}
 }

@@ -179,8 +179,10 @@ func TestResendWaitsForContainerServer(t *testing.T) {
 			time.AfterFunc(delay, func() { n.net.Silence(containerAddr, false) })
 			n.server.Recover(t.Context())
 			if delay > time.Second {
-				require.Len(t, n.pending("async_pending"), 1)
-				time.Sleep(delay + 10*time.Second)
+				files := n.pending("async_pending")
+				require.Len(t, files, 1)
+				require.Equal(t, merge.Queued, n.load(files[0]).Headers[merge.RequireContainer])
+				return
 			}
 			require.Equal(t, stamp(5), n.listed())
 			require.Equal(t, "/d9/12/AUTH_a/c/o", n.rows[0].URL.Path)
@@ -246,7 +248,7 @@ func TestUpdateStaysInSlotOnFullDisk(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.Empty(t, n.pending("async_pending"))
 		n.stop = n.net.Serve(containerAddr, http.HandlerFunc(n.container))
-		time.Sleep(10 * time.Second)
+		time.Sleep(15 * time.Second)
 		require.Equal(t, stamp(5), n.listed())
 	})
 }

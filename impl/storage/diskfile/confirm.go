@@ -34,6 +34,9 @@ func (w *Writer) Confirm() error {
 	if notExist(err) {
 		err = w.obj.checkSuperseded(w.name.File)
 	}
+	if d := w.obj.dev; w.obj.Slot == nil && d.slots.mayHaveAbandoned() { // see Slot.AwaitConfirmation
+		d.reportAbandoned()
+	}
 	return err
 }
 

@@ -6,8 +6,10 @@ import (
 	"hash/crc32"
 	"io"
 	"path"
+	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/host"
@@ -65,6 +67,7 @@ type slotTable struct {
 	mu     sync.Mutex
 	states []slotState // by number
 	held   int
+	scans  atomic.Int32 // in progress; they hold abandoned slots
 }
 
 type slotState byte
@@ -112,7 +115,13 @@ func (t *slotTable) release(number int, to slotState) {
 	t.held--
 }
 
-// Slot is a locked file that holds the container update of one write. The holder must call Free or Abandon.
+func (t *slotTable) mayHaveAbandoned() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.scans.Load() > 0 || slices.Contains(t.states, slotAbandoned)
+}
+
+// Slot is a locked file that holds the container update of one write. The holder must call Free, Abandon or AwaitConfirmation.
 type Slot struct {
 	dev     *Device
 	number  int
@@ -234,6 +243,9 @@ func (s *Slot) Abandon() {
 	s.dev.reportAbandoned()
 }
 
+// AwaitConfirmation is like Abandon, but the slot is reported only when a write without a slot confirms a fragment on the device.
+func (s *Slot) AwaitConfirmation() { s.close(slotAbandoned) }
+
 func (s *Slot) close(state slotState) {
 	_ = s.file.Close() // it was synced where required
 	s.dev.slots.release(s.number, state)
@@ -257,6 +269,8 @@ func (d *Device) reportEarlierSlots() {
 
 // EachAbandonedSlot makes do the holder of each slot that has an update but no holder. After an error, some may remain.
 func (d *Device) EachAbandonedSlot(do func(*Slot)) error {
+	d.slots.scans.Add(1)
+	defer d.slots.scans.Add(-1)
 	entries, failed := d.fs.ReadDir(d.slotsDir())
 	if notExist(failed) {
 		return nil

@@ -83,6 +83,7 @@ func (a AllInOne) Daemons() map[string][]string {
 		"account-auditor": every(1800), "container-auditor": every(1800), "object-auditor": every(1800),
 		"account-reaper": every(60), "container-sync": every(60), "container-sharder": every(30), "container-reconciler": every(60),
 		"container-updater": every(15), // the expirer finds a new queue once its account lists it
+		"object-updater":    every(15), // one node has no other replica of a row
 		expirer:             append(every(30), "dequeue_from_legacy = true"),
 	}
 	if a.Managed {
