@@ -1,6 +1,10 @@
 package web
 
-import "context"
+import (
+	"context"
+
+	"apus/impl/swift"
+)
 
 // Grant holds the decisions of auth filters about a request, and the inputs to those
 // decisions. Sub-requests inherit it.
@@ -43,6 +47,14 @@ type Grant struct {
 	// manifest or a symlink arrives in its stored form, possibly before its target, and is
 	// stored unchanged. Object versioning also sets it to archive a static symlink.
 	Verbatim bool
+	// CopyOf is set by the copy filter on the PUT that stores a copy.
+	CopyOf *CopySource
+}
+
+// CopySource is the object that a PUT copies.
+type CopySource struct {
+	swift.Path
+	ByVersionID bool
 }
 
 // Authorizer returns the response that denies a request, or nil if it is allowed.

@@ -111,6 +111,7 @@ func (t *task) put(src *web.Response) *web.Request {
 	p.Header = mergeHeaders(src.Header, t.header(), config.Truth(t.client.Header.Get("X-Fresh-Metadata")))
 	p.Header.Set("Content-Length", strconv.FormatInt(src.ContentLength, 10))
 	query := t.query()
+	p.CopyOf = &web.CopySource{Path: t.from, ByVersionID: query.Get("version-id") != ""}
 	_, static := src.Header["X-Static-Large-Object"]
 	_, dynamic := src.Header["X-Object-Manifest"]
 	dynamic = dynamic && !static

@@ -178,7 +178,7 @@ func (f *filter) admit(req *web.Request, c *Caller) {
 		}
 	}
 	m.Mu.Unlock()
-	req.Decide(func(_ context.Context, r *web.Request) *web.Response { return f.authorize(c, r) })
+	req.Decide(func(ctx context.Context, r *web.Request) *web.Response { return f.authorize(ctx, c, r) })
 	req.CleanACL, req.Reseller = acl.Clean, false
 }
 

@@ -2,12 +2,15 @@ package iam
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
 
+	"apus/impl/client/info"
+	"apus/impl/middleware"
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
@@ -27,7 +30,7 @@ type need struct {
 const ownerOnly = "owner"
 
 // authorize is the caller's web.Grant.Authorize.
-func (s *Service) authorize(c *Caller, req *web.Request) *web.Response {
+func (f *filter) authorize(ctx context.Context, c *Caller, req *web.Request) *web.Response {
 	_, path, ok := req.Swift()
 	changesAccount := path.IsAccount() && (req.Method == http.MethodPut || req.Method == http.MethodDelete)
 	switch {
@@ -36,15 +39,67 @@ func (s *Service) authorize(c *Caller, req *web.Request) *web.Response {
 	case !ok || changesAccount || req.Header["X-Account-Access-Control"] != nil: // account ACLs name the users of tempauth
 	case path.Account == c.Account && c.Owner:
 		req.Owner = true
-		return nil
+		return f.denialOfOwner(ctx, c, req, path)
 	default:
-		d, reason := s.decideAll(c, req, path.Account, needsOf(req, path))
+		needs, errResp := f.needsInBucket(ctx, req, path)
+		if errResp != nil {
+			return errResp
+		}
+		d, reason := f.decideAll(c, nil, req, path.Account, needs)
 		if d == policy.Allow || d == policy.NoDecision && IsPublic(req.ACL, req, path.IsObject()) {
 			return nil
 		}
 		req.Meta.Explain(reason)
 	}
 	return web.NewResponse(http.StatusForbidden)
+}
+
+// BucketPolicies is the service of s3api that returns the policy of a bucket, or nil if it has none.
+type BucketPolicies func(ctx context.Context, req *web.Request, account, bucket string) (*policy.Policy, *web.Response)
+
+// denialOfOwner applies the Deny statements of bucket policies to an administrator's Swift request. To other users, s3api closes such a bucket.
+func (f *filter) denialOfOwner(ctx context.Context, c *Caller, req *web.Request, path swift.Path) *web.Response {
+	if req.Proof != nil || path.IsAccount() {
+		return nil
+	}
+	policyOf := middleware.Provided[BucketPolicies](f.info)
+	if policyOf == nil {
+		return nil
+	}
+	needs, errResp := f.needsInBucket(ctx, req, path)
+	for _, n := range needs {
+		if n.bucket == "" { // the target of a link, which is checked when it is read
+			continue
+		} else if n.action == ownerOnly { // such settings give others access, as a policy does
+			n.action = "PutBucketPolicy"
+		}
+		rules, errResp := policyOf(ctx, req, path.Account, n.bucket)
+		if errResp != nil {
+			return errResp
+		}
+		if d, reason := f.decideAll(c, rules, req, path.Account, []need{n}); d == policy.Deny {
+			req.Meta.Explain(reason)
+			return web.NewResponse(http.StatusForbidden)
+		}
+	}
+	return errResp
+}
+
+// needsInBucket is needsOf with the needs that depend on the bucket's settings. In a versioned bucket, a POST changes
+// a version for good: its metadata, its expiry and, with a manifest, what it returns.
+func (f *filter) needsInBucket(ctx context.Context, req *web.Request, path swift.Path) ([]need, *web.Response) {
+	needs := needsOf(req, path)
+	if req.Method != http.MethodPost || !path.IsObject() {
+		return needs, nil
+	}
+	bucket, key, _ := objectOf(path)
+	switch have := info.ConfirmedContainer(ctx, f.next, req, path.Account, bucket); {
+	case have.Status >= http.StatusInternalServerError:
+		return nil, web.NewResponse(http.StatusServiceUnavailable)
+	case have.VersionsContainer() != "":
+		needs = append(needs, needsOn(bucket, key, "DeleteObjectVersion")...)
+	}
+	return needs, nil
 }
 
 // IsPublic reports whether a container's read ACL lets anyone make a request. ACLs cannot name IAM users.
@@ -57,7 +112,8 @@ func IsPublic(readACL string, req *web.Request, object bool) bool {
 var errTags = errors.New("the Swift API cannot evaluate a condition on an object's tags or version")
 
 // decideAll returns Allow if the caller's policies allow all needs, and otherwise the reason. They allow nothing in other accounts.
-func (s *Service) decideAll(c *Caller, req *web.Request, account string, needs []need) (_ policy.Decision, reason string) {
+// bucket is a bucket policy that applies too, or nil.
+func (s *Service) decideAll(c *Caller, bucket *policy.Policy, req *web.Request, account string, needs []need) (_ policy.Decision, reason string) {
 	all := policy.Allow
 	for _, n := range needs {
 		if n.action == ownerOnly {
@@ -69,10 +125,12 @@ func (s *Service) decideAll(c *Caller, req *web.Request, account string, needs [
 				return nil, errTags
 			} else if values, ok := policy.ClientValue(key, c.Principal, req, s.host.Clock.Now()); ok {
 				return values, nil
+			} else if key == "s3:x-amz-copy-source" && req.CopyOf != nil {
+				return []string{req.CopyOf.Container + "/" + req.CopyOf.Object}, nil
 			}
 			return n.listing[key], nil
 		}
-		d, err := c.Rights.Decide(r)
+		d, err := bucket.For(c.Rights).Decide(r)
 		if err != nil {
 			r.Reason = err.Error()
 		}
@@ -97,7 +155,7 @@ func (s *Service) mayUseContainer(c *Caller, req *web.Request, account, containe
 	for i := range needs {
 		needs[i].prefix = true
 	}
-	d, _ := s.decideAll(c, req, account, needs)
+	d, _ := s.decideAll(c, nil, req, account, needs)
 	return d == policy.Allow
 }
 
@@ -213,7 +271,21 @@ func objectNeeds(req *web.Request, path swift.Path) []need {
 	if req.Header["X-Delete-At"] != nil || req.Header["X-Delete-After"] != nil {
 		needs = append(needs, needsOn(bucket, key, "DeleteObject"+version)...)
 	}
+	if from := req.CopyOf; from != nil && req.Header.Get(objectlock.TagsPrefix) != "" {
+		needs = append(needs, need{action: "PutObjectTagging", bucket: bucket, key: key}, sourceTagsNeed(from, path.Account))
+	}
 	return append(needs, linkNeeds(req.Header, path.Account)...)
+}
+
+// sourceTagsNeed returns what reading the tags of a copy's source needs.
+func sourceTagsNeed(from *web.CopySource, account string) need {
+	switch {
+	case from.Account != account:
+		return need{action: ownerOnly}
+	case from.ByVersionID:
+		return need{action: "GetObjectVersionTagging", bucket: from.Container, key: from.Object}
+	}
+	return need{action: "GetObjectTagging", bucket: from.Container, key: from.Object}
 }
 
 // linkNeeds returns what reading the targets of a new symlink or dynamic large object needs, because a TempURL

@@ -11,6 +11,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/middleware/copy"
 	"apus/impl/middleware/s3api/payload"
+	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -119,6 +120,29 @@ func (a *authorizer) forSource() *authorizer {
 	auth := a.narrowed()
 	auth.readsSource = true
 	return auth
+}
+
+// authorizeCopiedTags returns an error if a copy with the header h takes tags from its source that the client may not read or set.
+// An IAM user needs an Allow. Others can have their rights from ACLs.
+func (a *authorizer) authorizeCopiedTags(h http.Header) error {
+	c := a.call
+	if c.header.Get(tagDirective) == "REPLACE" || joinHeaderChunks(h, objectTags) == "" {
+		return nil
+	}
+	require := func(rules *policy.Policy, target resourceRef, action string) error {
+		if rules == nil {
+			return nil
+		}
+		d, err := a.decide(rules, target, action)
+		if err == nil && d != policy.Allow && c.caller() != nil {
+			return c.denial(&policy.Request{Action: action, Bucket: target.bucket, Key: target.key})
+		}
+		return err
+	}
+	if err := require(a.sourcePolicy, c.source, actionName("GetObjectTagging", c.source.version != "")); err != nil {
+		return err
+	}
+	return require(a.policy, c.policyTarget("PutObject"), "PutObjectTagging")
 }
 
 // sourceError returns the error of a copy whose source cannot be read because of err.
@@ -241,6 +265,9 @@ func (h *objectHandler) copyObject() (*web.Response, error) {
 		}
 	}
 	if err := h.tags.setCopyTags(r, o); err != nil {
+		return nil, err
+	}
+	if err := h.copier.auth.authorizeCopiedTags(r.Header); err != nil {
 		return nil, err
 	}
 	if err := h.writer.setWriteOptions(r); err != nil {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"apus/impl/client/info"
+	"apus/impl/middleware/s3api/policy"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -12,7 +13,7 @@ import (
 // The Swift API does not evaluate bucket policies. A bucket whose policy has any Deny is
 // therefore closed in that API to everyone but the account owner, who could remove the policy.
 // The check hooks into the auth filter's decision, so it also covers the targets of copies,
-// large objects and symlinks.
+// large objects and symlinks. The iam filter applies the Deny statements to its own administrators.
 
 // guardPolicies installs the Veto, Bar and Review hooks on a Swift API request.
 func (f *filter) guardPolicies(req *web.Request) {
@@ -43,18 +44,22 @@ func (f *filter) deniedByPolicy(ctx context.Context, req *web.Request) *web.Resp
 	return nil
 }
 
-func (f *filter) containerDenial(ctx context.Context, req *web.Request, account, container string) *web.Response {
-	bucket := bucketOf(container)
+// storedPolicy implements iam.BucketPolicies.
+func (f *filter) storedPolicy(ctx context.Context, req *web.Request, account, bucket string) (*policy.Policy, *web.Response) {
 	have := info.Container(ctx, f.next, req, account, bucket)
 	stored := joinSysmetaChunks(have.Sysmeta, policyKey)
 	switch {
 	case have.Status >= http.StatusInternalServerError:
-		return web.NewResponse(http.StatusServiceUnavailable)
+		return nil, web.NewResponse(http.StatusServiceUnavailable)
 	case stored == "":
-		return nil
+		return nil, nil
 	}
-	if !f.readPolicy(req, stored, bucket).Denies() {
-		return nil
+	return f.readPolicy(req, stored, bucket), nil
+}
+
+func (f *filter) containerDenial(ctx context.Context, req *web.Request, account, container string) *web.Response {
+	if rules, errResp := f.storedPolicy(ctx, req, account, bucketOf(container)); rules == nil || !rules.Denies() {
+		return errResp
 	}
 	return web.Plain(http.StatusForbidden, "The policy of this bucket has a Deny statement, so it is accessible only through the S3 API or to the account owner.")
 }

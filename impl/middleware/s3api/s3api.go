@@ -71,6 +71,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	return func(next web.Handler) web.Handler {
 		one := f
 		one.next = &listingRewriter{next}
+		env.Info.Provide(iam.BucketPolicies(one.storedPolicy))
 		if env.WrapServer != nil {
 			env.WrapServer(one.claim)
 		}
