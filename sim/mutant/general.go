@@ -17,7 +17,7 @@ func generalBugs() []Mutant {
 		return Mutant{Name: name, Bug: bug, Scenario: "general", Options: options, Property: property, Edits: edits}
 	}
 	return []Mutant{
-		inCases("mode=calm features=objects", "s3-superseded-put-fails", "an S3 PUT that loses to a newer write while it sends its body gets 503",
+		inCases("mode=calm consistency=eventual features=objects", "s3-superseded-put-fails", "an S3 PUT that loses to a newer write while it sends its body gets 503",
 			Edit{"impl/proxy/fanout/quorum.go", "cmp.Or(superseded, e)", "cmp.Or(superseded)"}),
 		one("lifecycle-hides-upload", "an expiration hides a version that is being uploaded", "model/missing", "lifecycle,versioning",
 			Edit{"impl/middleware/s3api/lifecycle_pass.go", "timestampBeforeWrites(backendTimestamp(h), begun)", "begun"}),

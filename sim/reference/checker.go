@@ -490,7 +490,7 @@ func (c *Checker) unavailable(r *Record, round []*Record) bool {
 			}
 		}
 	}
-	return basic && len(round) == 1 || !c.diverged && r.Health == Healthy && (basic || len(round) == 1)
+	return basic && (len(round) == 1 || c.newestUploadWins(round)) || !c.diverged && r.Health == Healthy && (basic || len(round) == 1)
 }
 
 // refusesWritesInFlight reports whether a request changes a setting for which the writes in progress have been prepared.

@@ -34,6 +34,8 @@
 // refused with any error. No rule lists the statuses of single races. The invariants remain: after a
 // 4xx nothing has changed, a success follows its rule and so destroys no acknowledged object and
 // bypasses no protection, a read returns what some write has stored, and the replicas converge.
+// Two stricter promises are checked too: plain uploads never refuse each other, and a completion and
+// an abort of one upload both get a definite response.
 //
 // In a strong policy, a refusal too must follow from a state of the bucket, unless it asks the
 // client to repeat the request. A counterexample is a bug of the store, and gets no rule.

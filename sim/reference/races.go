@@ -9,7 +9,16 @@ import (
 
 // races reports whether a request in an eventual policy meets a write of its key or of its bucket's settings.
 func (c *Checker) races(r *Record, round []*Record) bool {
-	return !c.Strong && slices.ContainsFunc(round, r.meets)
+	return !c.Strong && slices.ContainsFunc(round, r.meets) && !c.newestUploadWins(round)
+}
+
+// newestUploadWins reports whether a round has only unconditional uploads of plain, replicated objects in an eventual
+// policy. As in Swift, none of them depends on another, and all succeed.
+func (c *Checker) newestUploadWins(round []*Record) bool {
+	if c.Strong || c.Coded || c.states[0].Versioning != "" {
+		return false
+	}
+	return !slices.ContainsFunc(round, func(o *Record) bool { return o.Kind != Put || o.conditional() })
 }
 
 // meets reports whether another request of the round writes r's key or the bucket's settings before r ends. It may have

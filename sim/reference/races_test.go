@@ -23,10 +23,11 @@ func TestOverlappingRequests(t *testing.T) {
 		name, eventual, strong string
 		events                 []event
 	}{
-		{"4xx beside a write of the key", "", "refused", []event{create, put, beside(put.op, 403)}},
-		{"5xx beside a write of the key", "", "unavailable", []event{create, put, beside(put.op, 500)}},
+		{"4xx beside a write of the key", "", "refused", []event{create, versions, put, beside(put.op, 403)}},
+		{"5xx beside a write of the key", "", "unavailable", []event{create, versions, put, beside(put.op, 500)}},
+		{"5xx among plain uploads", "unavailable", "unavailable", []event{create, put, beside(put.op, 500)}},
 		{"4xx beside a change of settings", "", "refused", []event{create, versions, beside(put.op, 400)}},
-		{"4xx beside a write of another key", "refused", "refused", []event{create, put, beside(Op{Kind: Put, Key: "other"}, 403)}},
+		{"4xx beside a write of another key", "refused", "refused", []event{create, versions, put, beside(Op{Kind: Put, Key: "other"}, 403)}},
 		{"4xx beside a read", "refused", "refused", []event{create, put, read(2), beside(put.op, 403)}},
 		{"a refused write is visible", "content", "content", []event{create, put, beside(Op{Kind: Put, Key: "k", IfNoneMatch: "*"}, 412), read(3)}},
 		{"an object is missing during its overwrite", "missing", "missing", []event{create, put, put, beside(get, 404)}},
