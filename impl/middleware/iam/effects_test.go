@@ -28,6 +28,7 @@ func TestCopyNeedsRightsToItsTagsAndSource(t *testing.T) {
 		for i, deny := range []string{
 			statement("Deny", "s3:GetObjectTagging", "other/*"),
 			statement("Deny", "s3:PutObjectTagging", "data/*"),
+			`{"Effect":"Deny","Action":"s3:PutObjectTagging","Resource":"*","Condition":{"StringEquals":{"s3:RequestObjectTag/a":"b"}}}`,
 			`{"Effect":"Deny","Action":"s3:PutObject","Resource":"*","Condition":{"StringLike":{"s3:x-amz-copy-source":"other/t*"}}}`,
 		} {
 			u := owner.user(fmt.Sprint("u", i), "read-write", document(deny))
@@ -49,6 +50,7 @@ func TestBucketPolicyBindsAdministratorInSwift(t *testing.T) {
 		owner.want(204, "PUT /data?policy", document(`{"Effect":"Deny","Principal":"*","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::data/in/*"}`))
 		admin.want(403, "DELETE /data/in/a", "")
 		admin.want(403, "POST /data/in/a", "", "X-Delete-After", "1")
+		admin.want(403, "POST /other", "", "X-Versions-Location", "data")
 		admin.want(200, "GET /data/in/a", "")
 		admin.want(204, "DELETE /data/out/b", "")
 	})

@@ -123,6 +123,8 @@ func (s *Service) decideAll(c *Caller, bucket *policy.Policy, req *web.Request, 
 		r.Value = func(key string) ([]string, error) {
 			if strings.HasPrefix(key, policy.ExistingTag) || key == "s3:versionid" && strings.Contains(n.action, "ObjectVersion") {
 				return nil, errTags
+			} else if n.action == "PutObjectTagging" && strings.HasPrefix(key, "s3:requestobjecttag") {
+				return nil, errTags
 			} else if values, ok := policy.ClientValue(key, c.Principal, req, s.host.Clock.Now()); ok {
 				return values, nil
 			} else if key == "s3:x-amz-copy-source" && req.CopyOf != nil {
@@ -151,12 +153,16 @@ func (c *Caller) Denial(r *policy.Request) string {
 
 // mayUseContainer is the caller's web.Meta.WithinLimit.
 func (s *Service) mayUseContainer(c *Caller, req *web.Request, account, container string) bool {
+	d, _ := s.decideAll(c, nil, req, account, needsOnEveryKey(container))
+	return d == policy.Allow
+}
+
+func needsOnEveryKey(container string) []need {
 	needs := needsOn(container, "", "GetObject", "PutObject", "DeleteObject")
 	for i := range needs {
 		needs[i].prefix = true
 	}
-	d, _ := s.decideAll(c, nil, req, account, needs)
-	return d == policy.Allow
+	return needs
 }
 
 func needsOn(bucket, key string, actions ...string) (needs []need) {
@@ -231,7 +237,13 @@ func containerNeeds(req *web.Request, container string) []need {
 			actions = append(actions, "PutBucketTagging")
 		}
 	}
-	return needsOn(bucket, "", actions...)
+	needs := needsOn(bucket, "", actions...)
+	for _, header := range [...]string{"X-Versions-Location", "X-History-Location", "X-Container-Sysmeta-Versions-Location"} {
+		if name, _, _ := strings.Cut(swift.Unquote(req.Header.Get(header)), "/"); name != "" { // versioning moves objects to and from it
+			needs = append(needs, needsOnEveryKey(name)...)
+		}
+	}
+	return needs
 }
 
 // objectOf returns the key that an object is, or is a version or a part of.

@@ -37,7 +37,7 @@ type authorizer struct {
 	sourcePolicy  *policy.Policy // of the copy source's bucket; nil if there is none
 	sourceAllowed bool           // the source bucket's policy allows the read
 	readsSource   bool           // only the copy source is in scope
-	formTags      tags.List      // tags of a POST upload
+	formTags      tags.List      // tags of a POST upload, or of a copy
 	steps         *atomic.Int64  // of policy evaluation, shared by the keys of DeleteObjects
 	listsSome     bool           // ListBuckets shows only the buckets that the policies mention
 	checkWrite    func() error   // checks write permission against the bucket's grants or ACLs

@@ -13,6 +13,7 @@ import (
 	"apus/impl/middleware/s3api/payload"
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/middleware/s3api/tags"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -129,11 +130,13 @@ func (a *authorizer) authorizeCopiedTags(h http.Header) error {
 	if c.header.Get(tagDirective) == "REPLACE" || joinHeaderChunks(h, objectTags) == "" {
 		return nil
 	}
+	tagged := *a
+	tagged.formTags = tags.Decode(joinHeaderChunks(h, objectTags))
 	require := func(rules *policy.Policy, target resourceRef, action string) error {
 		if rules == nil {
 			return nil
 		}
-		d, err := a.decide(rules, target, action)
+		d, err := tagged.decide(rules, target, action)
 		if err == nil && d != policy.Allow && c.caller() != nil {
 			return c.denial(&policy.Request{Action: action, Bucket: target.bucket, Key: target.key})
 		}
