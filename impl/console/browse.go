@@ -101,7 +101,8 @@ func (v *visit) browsePage() (*web.Response, error) {
 		if e.Name = strings.TrimPrefix(e.Key, d.Prefix); e.IsFolder() {
 			folders = append(folders, e)
 		} else if e.Name != "" && (e.IsLatest || !d.Deleted) {
-			d.Entries = append(d.Entries, e)
+			// Of several latest versions, all but the last belong to unfinished writes.
+			d.Entries = append(slices.DeleteFunc(d.Entries, func(o entry) bool { return o.Key == e.Key }), e)
 		}
 	}
 	d.Entries = append(folders, d.Entries...)

@@ -10,7 +10,10 @@
 package decision
 
 import (
+	"maps"
 	"net/http"
+	"reflect"
+	"slices"
 	"time"
 
 	"apus/impl/swift"
@@ -184,6 +187,13 @@ type Effect struct {
 // HasRow reports whether the effect changes the row of its target.
 func (e Effect) HasRow() bool {
 	return e.Action != "" && e.Action != Verify && e.Action != Discard && e.Action != Settings
+}
+
+// Equal reports whether two effects are the same, also if one has been decoded from a record.
+func (e Effect) Equal(other Effect) bool {
+	sameHeader := maps.EqualFunc(e.Header, other.Header, slices.Equal)
+	e.Header, other.Header = nil, nil
+	return sameHeader && reflect.DeepEqual(e, other)
 }
 
 // Copies reports whether the effect stores the data of another object.

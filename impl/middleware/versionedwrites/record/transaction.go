@@ -32,6 +32,9 @@ var (
 	ErrVoid = errors.New("the write cannot take effect")
 )
 
+// ErrUnfinished marks the errors that occur in applying the effects of an earlier write.
+var ErrUnfinished = errors.New("cannot finish the last write")
+
 // ErrContended is returned by a transaction that has lost too many races. It has not committed.
 var ErrContended = errors.New("other writes keep committing first")
 
@@ -142,8 +145,10 @@ func (t *Transaction) finish(ctx context.Context, r *record) error {
 	}
 	if errors.Is(err, ErrVoid) {
 		return errConflict
+	} else if err != nil {
+		return fmt.Errorf("%w: %w", ErrUnfinished, err)
 	}
-	return err
+	return nil
 }
 
 // apply applies the effects of r, which may be nil if a later record has replaced it.

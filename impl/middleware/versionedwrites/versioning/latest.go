@@ -26,8 +26,10 @@ type keyRows struct {
 	// top is the ID of the newest row in the versions container.
 	top         swift.Timestamp
 	topIsMarker bool
-	// partial reports that the listing resumes within the key, which may have newer rows.
+	// partial reports that the page begins or ends within the key, which may have newer rows.
 	partial bool
+	// linkUnread reports that the listing of the bucket may not have covered the key.
+	linkUnread bool
 }
 
 // agree reports whether the rows are those of a key that nobody is writing.
@@ -38,6 +40,8 @@ func (k *keyRows) agree(strong bool, now time.Time) bool {
 		return k.listed.id == k.top || k.partial && k.listed.id.After(k.top)
 	case k.listed.plain: // without a record, a POST can date the row after an upload in progress
 		return k.listed.id.After(k.top) && (strong || age > maxUploadTime)
+	case k.linkUnread:
+		return false
 	}
 	// An upload may have followed the first read. Without a record, the DELETE after it can still be refused.
 	// A marker that is not the newest row can then also be current.

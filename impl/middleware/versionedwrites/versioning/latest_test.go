@@ -74,11 +74,13 @@ func TestNewVersionIsNeverListedAsNoncurrent(t *testing.T) {
 }
 
 func TestRestoredVersionIsLatestOnAnyPage(t *testing.T) {
-	for _, history := range []string{"a b c", "a b -"} {
+	for _, history := range []string{"a b c", "a b -", "a - b"} {
 		w := newS3Fixture(t)
 		ids := w.play(history)
+		require.Subset(t, w.noncurrent(false, "limit=1&reverse=on"), ids[:2], history)
+		w.clock.Advance(time.Minute)
 		w.do(201, "PUT", "c/o?version-id="+ids[0], "")
-		for _, query := range []string{"limit=1", "limit=2", "limit=9", "limit=1&reverse=on"} {
+		for _, query := range []string{"limit=1", "limit=2", "limit=9", "path=other", "limit=1&reverse=on"} {
 			require.ElementsMatch(t, ids[1:], w.noncurrent(false, query), "Swift: %s, %s", history, query)
 		}
 		require.ElementsMatch(t, ids[1:], w.noncurrent(true, "limit=1"), history)

@@ -136,9 +136,7 @@ func (f *filter) listVersions(ctx context.Context, req *web.Request, resp *web.R
 	}
 	reverse, limit := config.Truth(clientQuery.Get("reverse")), parseLimit(clientQuery.Get("limit"), f.limits.ContainerListingLimit)
 	keys := summarize(p.items, versions, p.hidden)
-	if len(keys) > 0 {
-		keys[0].partial = keys[0].key == clientQuery.Get("marker")
-	}
+	markIncomplete(keys, clientQuery, reverse && len(versions) == limit)
 	var errResp *web.Response
 	bucket := &objectRequest{filter: f, req: req, version: "v1", path: path, hidden: p.hidden}
 	if p.views, errResp = bucket.viewKeys(ctx, p.within(keys, reverse, limit)); errResp != nil {
@@ -180,6 +178,15 @@ func versionsRange(clientQuery url.Values) (q url.Values, older, problem string)
 		q.Set("prefix", reserved+clientQuery.Get("prefix"))
 	}
 	return q, older, ""
+}
+
+// markIncomplete marks the objects of which a page lacks rows. cut reports that the last one has newer versions on the next page.
+func markIncomplete(keys []keyRows, clientQuery url.Values, cut bool) {
+	narrowed := clientQuery.Has("path") || clientQuery.Get("end_marker") != "" // these do not apply to the versions
+	for i := range keys {
+		resumed := keys[i].key == clientQuery.Get("marker")
+		keys[i].partial, keys[i].linkUnread = resumed || cut && i == len(keys)-1, resumed || narrowed
+	}
 }
 
 // within removes the objects after the last item of a full page. Their links have not been read, and the page has no room for them.

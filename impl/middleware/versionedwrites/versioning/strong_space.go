@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"reflect"
 	"slices"
 	"sync"
 
@@ -96,7 +95,7 @@ func (s *strongRequest) holdCopy(ctx context.Context, e decision.Effect) error {
 
 // releaseCopy lets the held copy of a committed effect proceed, and returns it. It returns nil if there is none.
 func (s *strongRequest) releaseCopy(e decision.Effect) *heldCopy {
-	i := slices.IndexFunc(s.held, func(c *heldCopy) bool { return reflect.DeepEqual(c.effect, e) })
+	i := slices.IndexFunc(s.held, func(c *heldCopy) bool { return c.effect.Equal(e) })
 	if i < 0 {
 		if !s.txn.Committed() { // another write has committed first, and may need the space
 			s.dropCopies()
@@ -120,8 +119,8 @@ func (s *strongRequest) dropCopies() {
 	s.held = nil
 }
 
-// isFull reports whether an error is a refusal for lack of space.
+// isFull reports whether an error is the refusal of the request's own write for lack of space.
 func isFull(err error) bool {
 	var refused *record.StatusError
-	return errors.As(err, &refused) && refused.Status == http.StatusInsufficientStorage
+	return errors.As(err, &refused) && refused.Status == http.StatusInsufficientStorage && !errors.Is(err, record.ErrUnfinished)
 }
