@@ -14,6 +14,7 @@ import (
 
 	"apus/impl/host/real"
 	"apus/impl/lib/ec"
+	"apus/impl/lib/usertext"
 )
 
 // Config describes a cluster. The zero value is a cluster in memory on a free loopback port, with
@@ -137,12 +138,13 @@ func (c Config) Validate() error {
 func (c *Config) validateProxy() error {
 	for _, name := range c.Domains {
 		if !validDomain.MatchString(name) {
-			return invalid("Domains", "%q cannot be a domain; use a name such as s3.example.com, without a scheme or port", name)
+			return invalid("Domains", "%q cannot be a domain%s; use a name such as s3.example.com, without a scheme or port", name, usertext.Because(name, `[\w.-]`))
 		}
 	}
 	for _, origin := range c.CORSOrigins {
 		if !validOrigin.MatchString(origin) || strings.Count(origin, "*") > 1 {
-			return invalid("CORSOrigins", "%q cannot be an origin; use * or one origin such as http://localhost:3000, without a path and with at most one *", origin)
+			return invalid("CORSOrigins", "%q cannot be an origin%s; use * or one origin such as http://localhost:3000, without a path and with at most one *",
+				origin, usertext.Because(origin, `[\w*+.:/\[\]-]`))
 		}
 	}
 	ip, _ := netip.ParseAddr(c.Bind)
@@ -154,7 +156,7 @@ func (c *Config) validateProxy() error {
 	case c.Port != 0 && consolePort == strconv.Itoa(c.Port):
 		return invalid("Console", "must have another port than the proxy, so that stored pages have another origin; both are %d", c.Port)
 	case !validRegion.MatchString(c.Region):
-		return invalid("Region", "%q cannot be a region; use a name such as eu-west-1", c.Region)
+		return invalid("Region", "%q cannot be a region%s; use a name such as eu-west-1", c.Region, usertext.Because(c.Region, `[\w-]`))
 	case c.Bind != "" && !ip.IsValid() && !validDomain.MatchString(strings.TrimSuffix(c.Bind, ".")):
 		return invalid("Bind", "must be an IP address or a host name, without a port; was %q", c.Bind)
 	case c.Port < 0 || c.Port > math.MaxUint16:

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"apus/impl/config"
+	"apus/impl/lib/usertext"
 	"apus/impl/tools/layout"
 )
 
@@ -33,11 +34,12 @@ var (
 func (u User) validate() error {
 	switch {
 	case !validKey.MatchString(u.AccessKey):
-		return fmt.Errorf("access key %q is invalid: it must be printable ASCII without spaces or slashes, with at most one colon between account and user", u.AccessKey)
+		return fmt.Errorf("access key %q is invalid%s: it must be printable ASCII without spaces or slashes, with at most one colon between account and user",
+			u.AccessKey, usertext.Because(u.AccessKey, `[!-.0-~]`))
 	case strings.Contains(u.AccessKey, ",") || reservedAccount.MatchString(u.AccessKey):
 		return fmt.Errorf("access key %q would name a tempauth group: remove commas, and begin the account with neither a dot nor a prefix such as AUTH_", u.AccessKey)
-	case !validSecret.MatchString(u.SecretKey) || strings.Contains(u.SecretKey, "%("):
-		return fmt.Errorf("the secret of %s cannot be used: it must be non-empty printable ASCII without spaces", u.AccessKey)
+	case !validSecret.MatchString(u.SecretKey):
+		return fmt.Errorf("the secret of %s cannot be used%s: it must be non-empty printable ASCII without spaces", u.AccessKey, usertext.Because(u.SecretKey, `[!-~]`))
 	}
 	for _, name := range u.Buckets {
 		if err := (Bucket{Name: name}).validate(); err != nil {

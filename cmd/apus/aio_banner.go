@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"apus/cmd/aio"
+	"apus/impl/lib/usertext"
 )
 
 // banner holds the information that is printed once a cluster is running.
@@ -111,8 +112,9 @@ func (b banner) print(w io.Writer) {
   auth URL   %s
   user       %s
   key        %s
-  try        curl -i %s-H 'X-Auth-User: %s' -H 'X-Auth-Key: %s' %s
-`, storageScheme(c), where, b.AuthURL, b.SwiftUser, b.SwiftKey, b.trust("--cacert "), b.SwiftUser, shellEscape(b.SwiftKey), b.AuthURL)
+  try        curl -i %s-H %s -H %s %s
+`, storageScheme(c), where, b.AuthURL, b.SwiftUser, b.SwiftKey, b.trust("--cacert "),
+		usertext.ShellQuote("X-Auth-User: "+b.SwiftUser), usertext.ShellQuote("X-Auth-Key: "+b.SwiftKey), usertext.ShellWord(b.AuthURL))
 	if b.ConsoleURL != "" {
 		fmt.Fprintf(w, "  console    %s (log in with the S3 keys below)\n", b.ConsoleURL)
 	}
@@ -130,12 +132,12 @@ func (b banner) print(w io.Writer) {
 	}
 	fmt.Fprint(w, "\nFor clients of the S3 API:\n")
 	for _, v := range b.environment() {
-		fmt.Fprintf(w, "  export %s='%s'\n", v[0], shellEscape(v[1]))
+		fmt.Fprintf(w, "  export %s=%s\n", v[0], usertext.ShellQuote(v[1]))
 	}
 	fmt.Fprintf(w, `  aws --endpoint-url %[1]s s3 mb s3://bucket
   %[2]smc alias set apus %[1]s "$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY" && %[2]smc ls apus
   %[3]srclone lsd :s3: --s3-provider Minio --s3-env-auth --s3-endpoint %[1]s
-`, b.Endpoint, b.trust("SSL_CERT_FILE="), b.trust("AWS_CA_BUNDLE= RCLONE_CA_CERT="))
+`, usertext.ShellWord(b.Endpoint), b.trust("SSL_CERT_FILE="), b.trust("AWS_CA_BUNDLE= RCLONE_CA_CERT="))
 }
 
 // trust returns the words that pass the CA file to a client, or "" if there is no such file.
@@ -143,7 +145,7 @@ func (b banner) trust(option string) string {
 	if b.caFile == "" {
 		return ""
 	}
-	return option + "'" + shellEscape(b.caFile) + "' "
+	return option + usertext.ShellQuote(b.caFile) + " "
 }
 
 // storageScheme describes how a cluster stores objects.
@@ -162,6 +164,3 @@ func storageScheme(c aio.Config) string {
 	}
 	return scheme
 }
-
-// shellEscape escapes text for use between single quotes.
-func shellEscape(text string) string { return strings.ReplaceAll(text, "'", `'\''`) }

@@ -40,7 +40,7 @@ func TestReadUsers(t *testing.T) {
 		{[]string{"a/b:c"}, nil, `access key "a/b" is invalid`},
 		{[]string{"a b:c"}, nil, `access key "a b" is invalid`},
 		{[]string{"a:b c"}, nil, "secret of a cannot be used"},
-		{[]string{"a:%(here)s"}, nil, "secret of a cannot be used"},
+		{[]string{"a:pé"}, nil, `secret of a cannot be used because it contains "é"`},
 	} {
 		users, err := readUsers(tt.flags, variables(tt.env))
 		if got := fmt.Sprint(users, err); !strings.Contains(got, tt.want) {

@@ -6,15 +6,21 @@ import (
 	"io/fs"
 	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
+
+	"apus/impl/lib/usertext"
 )
 
 const (
 	// clusterDir is the cluster's directory within the first drive. No bucket can have this name.
 	clusterDir = ".apus"
 	// minioDir is the directory that MinIO creates on each of its drives.
-	minioDir  = ".minio.sys"
+	minioDir = ".minio.sys"
+	// stateFile marks the directory of a cluster.
+	stateFile = "aio.json"
 	maxDrives = 1024
 )
 
@@ -24,8 +30,9 @@ var (
 	bucketName     = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 )
 
-// storeIn puts the cluster on the first drive, unless MinIO has written to any.
-func (t *translation) storeIn(patterns []string) (err error) {
+// storeIn puts the cluster on the first drive, unless that would hide the data of any. overridden has the
+// drives on the command line, if a variable replaces them.
+func (t *translation) storeIn(patterns, overridden []string) (err error) {
 	var drives []string
 	for _, pattern := range patterns {
 		if drives, err = appendDrives(drives, pattern); err != nil {
@@ -41,11 +48,58 @@ func (t *translation) storeIn(patterns []string) (err error) {
 				"Use an empty directory or a new volume, and copy the objects through the S3 API, for example with rclone sync", dir, minioDir)
 		}
 	}
+	named := slices.Clone(drives)
+	for _, pattern := range overridden {
+		more, _ := appendDrives(nil, pattern) // an invalid one has no data
+		named = append(named, more...)
+	}
+	if err := t.checkOtherStores(named); err != nil {
+		return err
+	}
 	if len(drives) > 1 {
 		t.warn("all data is kept in %s, the first of %d drives", drives[0], len(drives))
 	}
 	t.out.Dir, t.out.Drives, t.out.UsesFiles = path.Join(drives[0], clusterDir), len(drives), true
-	return t.addBuckets(drives[0])
+	err = t.addBuckets(drives[0])
+	for _, drive := range drives[1:] {
+		if err := t.addBuckets(drive); err != nil {
+			t.warn("%v", err)
+		}
+	}
+	return err
+}
+
+// checkOtherStores refuses to create a store on the first drive if any drive has another, which would appear to
+// be lost. If the first drive has its store already, it only warns.
+func (t *translation) checkOtherStores(drives []string) error {
+	isNew := !t.exists(path.Join(drives[0], clusterDir, stateFile))
+	for _, dir := range drives {
+		switch err := t.findUnservedStore(dir, drives[0]); {
+		case err == nil:
+		case isNew:
+			return fmt.Errorf("%w. Nothing was changed", err)
+		default:
+			t.warn("%v", err)
+		}
+	}
+	return nil
+}
+
+// findUnservedStore returns an error if a drive may hold a store that is not the one of the first drive.
+func (t *translation) findUnservedStore(drive, first string) error {
+	if t.exists(path.Join(drive, stateFile)) {
+		return fmt.Errorf("%s is a directory of apus aio (it contains %s), which is not served from there; move its contents into %s", drive, stateFile, path.Join(first, clusterDir))
+	}
+	if t.inRoot(drive) == t.inRoot(first) {
+		return nil
+	}
+	switch entries, err := fs.ReadDir(t.in.Root, t.inRoot(path.Join(drive, clusterDir))); {
+	case len(entries) > 0:
+		return fmt.Errorf("%s holds a store (it contains %s), but only the first drive, %s, is served; name %[1]s first, or leave it out", drive, clusterDir, first)
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("cannot tell whether %s holds a store (%w); make it readable, or leave it out", drive, err)
+	}
+	return nil
 }
 
 // appendDrives appends the directories that a pattern such as /data{1...4} stands for.
@@ -56,7 +110,11 @@ func appendDrives(drives []string, pattern string) (_ []string, err error) {
 		return nil, errDistributed
 	case len(drives) == maxDrives:
 		return nil, fmt.Errorf("there are more than %d drives; use one directory", maxDrives)
-	case pattern == "", m == nil && strings.Contains(pattern, "..."):
+	case !utf8.ValidString(pattern):
+		return nil, fmt.Errorf("it cannot be used%s; use a name in UTF-8", usertext.Because(pattern, `(?s).`))
+	case m == nil && strings.Contains(pattern, "..."):
+		return nil, errors.New(`"..." is allowed only in a range such as /data{1...4}`)
+	case pattern == "":
 		return nil, errors.New("use a directory such as /data or a range such as /data{1...4}")
 	case m == nil:
 		return append(drives, pattern), nil
@@ -82,7 +140,9 @@ func (t *translation) addBuckets(drive string) error {
 		if !e.IsDir() || !bucketName.MatchString(e.Name()) {
 			continue
 		}
-		t.add("--bucket", e.Name())
+		if !slices.Contains(t.out.Args, e.Name()) { // other drives may have it too
+			t.add("--bucket", e.Name())
+		}
 		dir := path.Join(drive, e.Name())
 		if files, _ := fs.ReadDir(t.in.Root, t.inRoot(dir)); len(files) > 0 {
 			t.warn("the files in %s are not served as objects; upload them through the S3 API", dir)

@@ -122,10 +122,11 @@ func (t *translation) server() error {
 	for _, name := range line.ignored {
 		t.warnIgnored(name)
 	}
+	var overridden []string
 	if volumes := cmp.Or(t.take("MINIO_ARGS"), t.take("MINIO_VOLUMES"), t.take("MINIO_ENDPOINTS")); volumes != "" {
-		line.drives = strings.Fields(volumes)
+		line.drives, overridden = strings.Fields(volumes), line.drives
 	}
-	if err := t.storeIn(line.drives); err != nil {
+	if err := t.storeIn(line.drives, overridden); err != nil {
 		return err
 	}
 	home := cmp.Or(line.configDir, path.Join(t.out.Env["HOME"], ".minio"))
@@ -146,7 +147,7 @@ func (t *translation) withoutCommand() error {
 	const dataDir, certsDir = "/bitnami/minio/data", "/certs"
 	inMemory := slices.ContainsFunc(t.in.Args, func(arg string) bool { return strings.HasPrefix(arg, "--memory") })
 	if !inMemory && (t.out.Env["MINIO_DATA_DIR"] != "" || t.onVolume(dataDir)) {
-		if err := t.storeIn([]string{cmp.Or(t.take("MINIO_DATA_DIR"), dataDir)}); err != nil {
+		if err := t.storeIn([]string{cmp.Or(t.take("MINIO_DATA_DIR"), dataDir)}, nil); err != nil {
 			return err
 		}
 	} else {

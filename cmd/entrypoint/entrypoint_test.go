@@ -178,3 +178,26 @@ func TestErrors(t *testing.T) {
 		require.ErrorContains(t, err, c.want)
 	}
 }
+
+func TestEveryDriveIsExamined(t *testing.T) {
+	content := files{"d2/.apus/aio.json": "{}", "other/.apus/aio.json": "{}", "aio/aio.json": "{}", "plain/photos/cat": "x"}
+	for _, c := range []struct{ args, env, refusal, warning string }{
+		{args: "/new /d2", refusal: "/d2 holds a store"},
+		{args: "/d{1...4}", refusal: "/d2 holds a store"},
+		{args: "/d2", env: "MINIO_VOLUMES=/new", refusal: "/d2 holds a store"},
+		{args: "/aio", refusal: "/aio is a directory of apus aio"},
+		{args: "/new /aio", refusal: "/aio is a directory of apus aio"},
+		{args: "/a\xff", refusal: `contains "\xff"`},
+		{args: "/other /d2", warning: "/d2 holds a store"},
+		{args: "/d2 /new ../d2", warning: "all data is kept in /d2"},
+		{args: "/new /plain", warning: "the files in /plain/photos are not served"},
+	} {
+		command, err := translate("server "+c.args, c.env, content)
+		if c.refusal != "" {
+			require.ErrorContains(t, err, c.refusal)
+			continue
+		}
+		require.NoError(t, err)
+		require.Contains(t, strings.Join(command.Warnings, "\n"), c.warning)
+	}
+}

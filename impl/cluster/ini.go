@@ -2,10 +2,13 @@ package cluster
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"apus/impl/lib/usertext"
 )
 
 // ini is a configuration file as lines. Its edits keep comments and order, because the files of an adopted cluster are the operator's.
@@ -71,7 +74,7 @@ func checkValue(text string) error {
 // checkWord returns an error unless a text can be the name of a section or an option. forbidden has the characters that would end it.
 func checkWord(text, forbidden string) error {
 	if text == "" || checkValue(text) != nil || strings.ContainsAny(text, forbidden) || strings.ContainsAny(text[:1], " #;") {
-		return fmt.Errorf("%q is not the name of a section or an option", text)
+		return fmt.Errorf("%q is not the name of a section or an option%s", text, usertext.Because(text, `[^\p{Cc}`+regexp.QuoteMeta(forbidden)+`]`))
 	}
 	return nil
 }

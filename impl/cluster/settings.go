@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"apus/impl/config"
+	"apus/impl/lib/usertext"
 	"apus/impl/storage/health"
 )
 
@@ -30,7 +31,7 @@ func (s *Spec) AddPolicy(p Policy) error {
 	if err = errors.Join(err, s.requireManagedFiles()); err != nil {
 		return err
 	} else if len(p.Name) > maxName || !policyPattern.MatchString(p.Name) {
-		return fmt.Errorf("the policy name %q is not valid; use up to 253 letters, digits and dashes", p.Name)
+		return fmt.Errorf("the policy name %q is not valid%s; use up to 253 letters, digits and dashes", p.Name, usertext.Because(p.Name, `[[:alnum:]-]`))
 	}
 	if p.Data == 0 && p.Replicas < minStrongReplicas && !p.Eventual {
 		return fmt.Errorf("a strong policy needs at least %d replicas; add --eventual for %d", minStrongReplicas, p.Replicas)

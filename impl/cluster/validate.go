@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"apus/impl/lib/usertext"
 )
 
 // Limits of a cluster.
@@ -31,7 +33,7 @@ var (
 // CheckName returns an error unless a node or a disk may have a name.
 func CheckName(what, name string) error {
 	if len(name) > maxName || !namePattern.MatchString(name) {
-		return fmt.Errorf("the %s %q is not valid; use up to 253 letters, digits, and after the first character . _ and -", what, name)
+		return fmt.Errorf("the %s %q is not valid%s; use up to 253 letters, digits, and after the first character . _ and -", what, name, usertext.Because(name, `[\w.-]`))
 	}
 	return nil
 }
@@ -39,7 +41,8 @@ func CheckName(what, name string) error {
 // CheckDir returns an error unless a configuration file can name a directory.
 func CheckDir(dir string) error {
 	if !path.IsAbs(dir) || checkValue(dir) != nil || strings.Contains(dir, "%") || strings.TrimSpace(dir) != dir {
-		return fmt.Errorf("the directory %q cannot be used; choose an absolute path without %% and control characters", dir)
+		return fmt.Errorf("the directory %q cannot be used%s; choose an absolute path without %%, control characters and a space at its end",
+			dir, usertext.Because(dir, `[^%\p{Cc}]`))
 	}
 	return nil
 }

@@ -72,6 +72,9 @@ type value struct {
 	line int
 }
 
+// isLiteral reports whether the value is a path or an argument, and not the text of a file. It is never interpolated.
+func (v value) isLiteral() bool { return v.line == 0 }
+
 const defaultSection = "DEFAULT"
 
 // Load reads name, a file or a directory whose *.conf files are merged in

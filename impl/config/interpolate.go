@@ -16,11 +16,14 @@ const lonePercentMessage = "has a percent sign that begins neither %% nor %(name
 // a value without "%(" is left unchanged, so that "1%" and log formats need no escaping.
 func (s *Section) expand(key string) (string, bool) {
 	v, ok := s.raw(key)
+	if !ok || v.isLiteral() {
+		return v.text, ok
+	}
 	if !utf8.ValidString(v.text) {
 		s.fail(key, v.text, "is not UTF-8; save the file as UTF-8, for example with iconv -f LATIN1 -t UTF-8")
 		return "", true
 	}
-	if !ok || !strings.Contains(v.text, "%") || !s.file.plain && !strings.Contains(v.text, "%(") {
+	if !strings.Contains(v.text, "%") || !s.file.plain && !strings.Contains(v.text, "%(") {
 		return v.text, ok
 	}
 	text, problem := s.interpolate(v.text, 1)
@@ -29,6 +32,14 @@ func (s *Section) expand(key string) (string, bool) {
 		return "", true
 	}
 	return text, true
+}
+
+// Escape returns what a server's file must have for an option to get a value of one line.
+func Escape(text string) string {
+	if strings.Contains(text, "%(") {
+		return strings.ReplaceAll(text, "%", "%%")
+	}
+	return text
 }
 
 // raw returns a value without interpolation.
@@ -68,7 +79,10 @@ func (s *Section) interpolate(text string, depth int) (full, problem string) {
 		if !ok {
 			return "", fmt.Sprintf("%%%s)s is not an option of the section", name)
 		}
-		inner, problem := s.interpolate(part.text, depth+1)
+		inner := part.text
+		if !part.isLiteral() {
+			inner, problem = s.interpolate(inner, depth+1)
+		}
 		if problem != "" {
 			return "", problem
 		}

@@ -28,9 +28,6 @@ func (s *Section) Lookup(key string) (string, bool) {
 
 // Set overrides an option with a literal value from the command line.
 func (s *Section) Set(key, text string) {
-	if strings.Contains(text, "%(") {
-		text = strings.ReplaceAll(text, "%", "%%")
-	}
 	s.values[key] = value{text: text, file: "the command line"}
 }
 

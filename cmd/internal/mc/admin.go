@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/client/iamapi"
 	"apus/impl/host/real"
+	"apus/impl/lib/usertext"
 )
 
 // This file has the commands of "mc admin". They use IAM, not MinIO's admin API. Each can be repeated.
@@ -27,9 +28,9 @@ func (s *session) iam(ctx context.Context, alias string) (*iamapi.Client, error)
 func (s *session) addUser(ctx context.Context, args []string) error {
 	name, secret := args[1], args[2]
 	if !iamapi.ValidKey.MatchString(name) || iamapi.IsGenerated(name) {
-		return usagef("%q cannot be an access key; use 3 to 128 letters, digits and _+=.@-, unlike a generated key", name)
+		return usagef("%q cannot be an access key%s; use 3 to 128 letters, digits and _+=.@-, unlike a generated key", name, usertext.Because(name, `[\w+=.@-]`))
 	} else if !iamapi.ValidSecret.MatchString(secret) {
-		return usagef("the secret key of %s cannot be used; use 8 to 128 printable ASCII characters without spaces", name)
+		return usagef("the secret key of %s cannot be used%s; use 8 to 128 printable ASCII characters without spaces", name, usertext.Because(secret, `[!-~]`))
 	}
 	c, err := s.iam(ctx, args[0])
 	if err != nil {

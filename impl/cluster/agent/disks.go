@@ -16,6 +16,7 @@ import (
 	"apus/impl/cluster"
 	"apus/impl/cluster/reconcile"
 	"apus/impl/host"
+	"apus/impl/lib/usertext"
 )
 
 // dataDir matches the directories in which Swift keeps data on a device.
@@ -49,7 +50,7 @@ func checkAttributes(fsys host.FS, dir string) error {
 	name := path.Join(dir, ".apus-"+rand.Text())
 	f, err := fsys.OpenFile(name, host.ReadWrite|host.Create|host.Exclusive, 0o600)
 	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf(`%s is not writable; run "chown swift: %s" on its machine`, dir, dir)
+		return fmt.Errorf(`%s is not writable; run "chown swift: %s" on its machine`, dir, usertext.ShellWord(dir))
 	} else if err != nil {
 		return fmt.Errorf("%s is not writable: %w", dir, err)
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"apus/impl/client/iamapi"
+	"apus/impl/lib/usertext"
 	"apus/impl/middleware/iam/directory"
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
@@ -211,7 +212,7 @@ func (c *call) findTarget(kind directory.Kind) (err error) {
 			return err
 		}
 	case !validName.MatchString(name):
-		return invalid(param, name, "1 to 128 letters, digits and _+=,.@-")
+		return iamapi.Errorf("ValidationError", "%s %.64q is invalid%s; use 1 to 128 letters, digits and _+=,.@-", param, name, usertext.Because(name, `[\w+=,.@-]`))
 	}
 	if c.target, err = c.store.Get(c.ctx, c.account.Child(kind, name)); err == nil && !c.target.Exists() && kind != directory.Provider {
 		c.target.Path, err = c.path("Path", "/")

@@ -7,21 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/lib/usertext"
 	"apus/impl/storage/devices"
-	"apus/impl/swift"
 )
 
 // refuse returns a refusal whose remedy ends with the command that overrides it, and what that costs.
 func (d Device) refuse(cause, reason, remedy, cost string) *devices.Refusal {
 	return &devices.Refusal{Dir: d.Dir, Cause: cause, Reason: reason, Remedy: fmt.Sprintf(
-		"%s. To use the device as it is, %s, run: apus label --accept --swift-dir %s %s", remedy, cost, shellWord(d.SwiftDir), shellWord(d.Dir))}
-}
-
-func shellWord(s string) string {
-	if swift.Quote(s, "/") == s {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+		"%s. To use the device as it is, %s, run: apus label --accept --swift-dir %s %s", remedy, cost, usertext.ShellWord(d.SwiftDir), usertext.ShellWord(d.Dir))}
 }
 
 func (d Device) refuseHash(evidence string) *devices.Refusal {

@@ -20,6 +20,7 @@ import (
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
 	"apus/impl/host"
+	"apus/impl/lib/usertext"
 )
 
 // This file has the commands that make a machine a node.
@@ -174,7 +175,7 @@ func (s *session) initCommand(f *pflag.FlagSet) action {
 			return err
 		}
 		s.printf("Created a cluster on %s (%s) with %s. ", self.Name, self.IP, count(len(volumes), "disk"))
-		s.printInvitation(token, defaultTokenLifetime, doc.Nodes[0].Root+"/*")
+		s.printInvitation(token, defaultTokenLifetime, doc.Nodes[0].Root)
 		s.printCredentials(doc, &self, adminKey)
 		return s.start(ctx, m, doc.Member(self.ID))
 	}
@@ -189,8 +190,8 @@ func (o initOptions) document(adminKey string, now time.Time) (*cluster.Document
 	return &cluster.Document{Spec: spec}, errors.Join(err, spec.Set("proxy-server.conf", "DEFAULT", "bind_port", strconv.Itoa(o.port)))
 }
 
-func (s *session) printInvitation(token cluster.Token, lifetime time.Duration, disks string) {
-	s.printf("Within %s, run this on each further machine:\n\n    apus cluster join %s\n\n", duration(lifetime), strings.TrimSpace(token.String()+" "+disks))
+func (s *session) printInvitation(token cluster.Token, lifetime time.Duration, root string) {
+	s.printf("Within %s, run this on each further machine:\n\n    apus cluster join %s %s/*\n\n", duration(lifetime), token.String(), usertext.ShellWord(cmp.Or(root, "/srv/node")))
 }
 
 func (s *session) printCredentials(doc *cluster.Document, n *cluster.Node, key string) {
@@ -230,9 +231,9 @@ func (s *session) start(ctx context.Context, m *machine, n *cluster.Node) error 
 		s.awaitAgent(ctx, n)
 		return err
 	}
-	s.printf("Keep these running on this machine:\n\n    apus cluster agent --dir %s\n", s.dir)
+	s.printf("Keep these running on this machine:\n\n    apus cluster agent --dir %s\n", usertext.ShellWord(string(s.dir)))
 	if !n.OwnConfig {
-		s.printf("    apus node --follow %s\n", s.dir)
+		s.printf("    apus node --follow %s\n", usertext.ShellWord(string(s.dir)))
 	}
 	return err
 }
@@ -382,7 +383,7 @@ func (s *session) tokenCommand(f *pflag.FlagSet) action {
 			return err
 		})
 		if err == nil {
-			s.printInvitation(token, *lifetime, cmp.Or(c.Self(doc).Root, "/srv/node")+"/*")
+			s.printInvitation(token, *lifetime, c.Self(doc).Root)
 		}
 		return err
 	})

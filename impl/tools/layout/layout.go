@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/ring"
 	"apus/impl/ring/builder"
@@ -172,7 +173,7 @@ func (u User) Option() string {
 		encode := base64.RawStdEncoding.EncodeToString
 		name = "user64_" + encode([]byte(u.Account)) + "_" + encode([]byte(u.Name))
 	}
-	return strings.TrimRight(name+" = "+u.Key+" "+strings.Join(u.Groups, " "), " ")
+	return strings.TrimRight(name+" = "+config.Escape(u.Key+" "+strings.Join(u.Groups, " ")), " ")
 }
 
 // TestUsers returns the six users that OpenStack's functional tests expect. The main one is
@@ -404,7 +405,7 @@ func (c *Cluster) dir(home, dir string) string {
 	if c.Relocatable {
 		return FromHere(home, dir)
 	}
-	return dir
+	return config.Escape(dir)
 }
 
 // FromHere expresses dir relative to %(here)s for a configuration file in the directory home,
