@@ -121,6 +121,9 @@ func (c *Config) createDir(hfs host.FS) error {
 	if err := checkUnused(c.Dir); err != nil {
 		return err
 	}
+	if c.Encrypt && strings.Contains(c.Dir, "\n") { // the keymaster takes it for an indented secret
+		return invalid("Dir", `%q cannot hold an encrypted cluster because it contains "\n"; use another directory`, c.Dir)
+	}
 	l, err := c.plan()
 	if err != nil {
 		return err

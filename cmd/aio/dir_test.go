@@ -194,3 +194,16 @@ func TestMigrateConfigs(t *testing.T) {
 		}
 	}
 }
+
+func TestAnyTextInDirectoryAndKeys(t *testing.T) {
+	cfg := Config{
+		Dir: filepath.Join(t.TempDir(), "é b%(x)s#c?'[*\n;%"), Nodes: 1, Reconfigure: true, Encrypt: true,
+		Users: []User{{AccessKey: "o'brien", SecretKey: "%(x)s#%"}}, Buckets: []Bucket{{Name: "bucket"}},
+	}
+	_, err := Start(t.Context(), cfg)
+	require.ErrorContains(t, err, `contains "\n"`)
+	cfg.Encrypt = false
+	c, err := Start(t.Context(), cfg)
+	require.NoError(t, err)
+	require.NoError(t, c.Close())
+}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"apus/impl/config"
 	"apus/impl/container/reconciler"
 	"apus/impl/swift"
 )
@@ -25,7 +24,7 @@ var transformingFilters = [...]string{"copy", "dlo", "slo", "symlink", "versione
 func buildContainerReconciler(p *buildEnv) (worker, error) {
 	plain := *p
 	if !p.conf.Has("pipeline:main") {
-		conf, err := config.Parse(fmt.Sprintf("[DEFAULT]\nswift_dir = %s\n%s", p.own.SwiftDir(), plainPipeline), "the built-in pipeline")
+		conf, err := p.builtInConf(plainPipeline, "the built-in pipeline")
 		if err != nil {
 			return nil, err
 		}

@@ -14,11 +14,9 @@ import (
 	"apus/impl/swift"
 )
 
-// internalConf is the default configuration of internal clients. Its placeholders are
-// swift_dir, and "cache" if the cluster has one.
-const internalConf = `[DEFAULT]
-swift_dir = %s
-[pipeline:main]
+// internalConf is the default configuration of internal clients. Its placeholder is
+// "cache" if the cluster has one.
+const internalConf = `[pipeline:main]
 pipeline = catch_errors proxy-logging %s symlink proxy-server
 [app:proxy-server]
 use = egg:swift#proxy
@@ -97,7 +95,16 @@ func (p *buildEnv) internalConf() (*config.File, error) {
 	if _, err := p.host.FS.Stat(path.Join(dir, "memcache.conf")); err == nil {
 		cache = "cache"
 	}
-	return config.Parse(fmt.Sprintf(internalConf, dir, cache), "the built-in internal-client.conf")
+	return p.builtInConf(fmt.Sprintf(internalConf, cache), "the built-in internal-client.conf")
+}
+
+// builtInConf parses a built-in configuration and gives it the daemon's swift_dir, which may have any characters.
+func (p *buildEnv) builtInConf(text, name string) (*config.File, error) {
+	file, err := config.Parse(text, name)
+	if err == nil {
+		file.Section("DEFAULT").Set("swift_dir", p.own.SwiftDir())
+	}
+	return file, err
 }
 
 // withProxy is a background daemon with an internal client.

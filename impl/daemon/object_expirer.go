@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"apus/impl/client/internalclient"
-	"apus/impl/config"
 	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/object/collector"
 	"apus/impl/object/expirer"
@@ -17,10 +16,8 @@ import (
 )
 
 // lifecycleConf is the pipeline in which the s3api filter applies lifecycle rules. Its
-// placeholders are swift_dir, and "cache" if the cluster has one.
-const lifecycleConf = `[DEFAULT]
-swift_dir = %s
-[pipeline:main]
+// placeholder is "cache" if the cluster has one.
+const lifecycleConf = `[pipeline:main]
 pipeline = catch_errors proxy-logging %s s3api slo versioned_writes symlink proxy-server
 [app:proxy-server]
 use = egg:swift#proxy
@@ -112,7 +109,7 @@ func (p *buildEnv) lifecycleClient() (*internalclient.Client, app, error) {
 	if _, err := p.host.FS.Stat(path.Join(dir, "memcache.conf")); err == nil {
 		cache = "cache"
 	}
-	file, err := config.Parse(fmt.Sprintf(lifecycleConf, dir, cache), "the built-in pipeline for lifecycle rules")
+	file, err := p.builtInConf(fmt.Sprintf(lifecycleConf, cache), "the built-in pipeline for lifecycle rules")
 	if err != nil {
 		return nil, nil, err
 	}
