@@ -246,7 +246,9 @@ func (s *Server) delete(ctx context.Context, req *web.Request) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
-	if c.Object == "" {
+	if c.Object == "" && req.Header[merge.CommittedDeletion] != nil {
+		return s.applyDeletion(ctx, req, c)
+	} else if c.Object == "" {
 		return s.deleteContainer(ctx, req, c)
 	}
 	return s.putRow(ctx, req, c, broker.DeletedObject(c.Object, c.at, max(c.policy, 0)), http.StatusNoContent)

@@ -295,6 +295,11 @@ func deleteContainer(c *call) *web.Response {
 	if errResp := c.missingAccount(c.account()); errResp != nil {
 		return errResp
 	}
+	if c.req.Header[merge.CommittedDeletion] != nil {
+		return c.writeContainer(func(http.Header) {}, true)
+	} else if c.dryRun() && c.req.Header[merge.Release] != nil {
+		return c.endReservation()
+	}
 	r, errResp := c.reserve(merge.ReserveToDelete)
 	if errResp != nil {
 		return errResp
@@ -312,6 +317,10 @@ func deleteContainer(c *call) *web.Response {
 		return errResp
 	}
 	existed := merge.Exists(heads(r.responses), r.poll.Majority()) == merge.Present
+	if existed && r.isStrong(r.responses) && c.req.Header[merge.UnlessStrong] != nil {
+		r.release()
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
 	// writeContainer spreads the settings of a strong policy. The Swift API stays available if they cannot be spread.
 	if existed && !r.isStrong(r.responses) && !r.spreadSettings() && c.req.Meta.StrictContainers {
 		r.release()
@@ -325,6 +334,10 @@ func deleteContainer(c *call) *web.Response {
 		h.Set(swift.BackendStoragePolicyDefault, strconv.Itoa(c.swift.Policies.Default().Index))
 		transferHeaders(c.req.Header, h, "Container", containerSettings...)
 	}, true)
+	if c.dryRun() {
+		resp.Header.Set(merge.Release, r.token)
+		return resp
+	}
 	if resp = r.deleteResponse(resp, strict); strict && !resp.OK() && resp.Status != http.StatusNotFound {
 		return r.cancelFailedDeletion(resp)
 	}

@@ -3,6 +3,7 @@ package proxy
 import (
 	"net/http"
 
+	"apus/impl/db/merge"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -22,4 +23,12 @@ func listObject(c *call) *web.Response {
 		return errResp
 	}
 	return c.sendRowToQuorum(t, web.NewResponse(http.StatusNoContent))
+}
+
+// endReservation releases the container that the dry run of a DELETE has reserved.
+func (c *call) endReservation() *web.Response {
+	if _, errResp := c.headPrimaries(c.path, http.Header{merge.Release: c.req.Header[merge.Release]}); errResp != nil {
+		return errResp
+	}
+	return web.NewResponse(http.StatusNoContent)
 }

@@ -79,6 +79,9 @@ func (m *mergedRead) read() *web.Response {
 		return c.noQuorum("container")
 	case m.strong() && resp.OK():
 		m.countsOfQuorum(resp.Header)
+		put, deleted := merge.Timestamps(heads(m.responses)) // they tell one container of a name from the next
+		resp.Header.Set(swift.BackendPutTimestamp, put.Internal())
+		resp.Header.Set(swift.BackendDeleteTimestamp, deleted.Internal())
 		if changed := quorum.Newest(fanout.Votes(m.responses)); !changed.IsZero() { // a POST leaves the put timestamp alone
 			resp.Header.Set("Last-Modified", web.LastModified(changed))
 		}

@@ -218,7 +218,7 @@ func (c *call) writeTarget() (t target, errResp *web.Response) {
 	if c.req.Method == http.MethodDelete && t.container.Status == http.StatusNotFound && t.container.Degraded {
 		return t, web.NewResponse(http.StatusServiceUnavailable) // the client would take a 404 to mean that the object is gone
 	}
-	if !t.container.OK() {
+	if !t.container.OK() && c.req.Header[merge.CommittedDeletion] == nil {
 		return t, web.NewResponse(http.StatusNotFound)
 	}
 	return t, nil

@@ -205,7 +205,7 @@ func (c *Checker) Check(round ...*Record) error {
 	case len(s.states) > maxStates:
 		return Undefined("too many possible states")
 	}
-	if !c.diverged && len(round) == 1 && round[0].Kind == HeadBucket && round[0].Result.OK() && round[0].Result.Fields[Count] == "0" && !slices.ContainsFunc(s.states, hasKeys) {
+	if !c.Strong && !c.diverged && len(round) == 1 && round[0].Kind == HeadBucket && round[0].Result.OK() && round[0].Result.Fields[Count] == "0" && !slices.ContainsFunc(s.states, hasKeys) {
 		c.halfDeleted = false // it would have won by now
 	}
 	if c.halfDeleted && slices.ContainsFunc(s.states, isEmpty) {
@@ -250,8 +250,9 @@ func (c *Checker) note(r *Record, round []*Record) {
 	c.partial = c.partial || (r.Kind == CreateBucket || r.Setting == VersioningSetting || r.Setting == ArchiveSetting || r.Kind == CreateUpload) && r.Health != Healthy
 	split := r.Health == Degraded || c.diverged && (len(round) > 1 || r.Health == Impaired) && r.Effect != Discarded // a stale replica can refuse it
 	c.halfDeleted = c.halfDeleted && !cancelsDeletion(r, round) || r.Kind == DeleteBucket && r.Result.Indefinite() && split && (c.diverged || slices.ContainsFunc(c.states, isEmpty))
+	c.noteStrongDeletion(r, round)
 	restored := r.Result.OK() && (r.Kind == DeleteBucket || r.Kind == PutSetting && r.Setting == VersioningSetting)
-	c.versionsDeleted = c.versionsDeleted && !restored || r.Kind == DeleteBucket && r.Result.Indefinite() && r.Effect != Discarded && c.states[0].Versioning != ""
+	c.versionsDeleted = c.versionsDeleted && !restored || r.Kind == DeleteBucket && r.Result.Indefinite() && r.Effect != Discarded && c.states[0].Versioning != "" && !c.Strong
 	c.recreated = c.recreated || r.Kind == DeleteBucket && r.Result.OK()
 	if r.Kind == UploadPart && r.Result.Indefinite() && r.Health == Degraded {
 		c.unlisted = append(c.unlisted, r.Upload)
@@ -287,6 +288,19 @@ func cancelsDeletion(r *Record, round []*Record) bool {
 	return r.Result.OK() && (r.Kind == CreateBucket || changesVersioning && r.Health == Healthy && len(round) == 1)
 }
 
+// noteStrongDeletion records whether a DeleteBucket that has failed in a strong policy can still take effect. It cannot once
+// a later write has been acknowledged.
+func (c *Checker) noteStrongDeletion(r *Record, round []*Record) {
+	fails := func(o *Record) bool { return o.Kind == DeleteBucket && o.Result.Indefinite() }
+	switch settles := r.stores() || slices.Contains([]Kind{PutSetting, CreateUpload, UploadPart, DeleteBucket}, r.Kind); {
+	case !c.Strong:
+	case slices.ContainsFunc(round, fails):
+		c.halfDeleted = true
+	case settles && r.Result.OK():
+		c.halfDeleted = false
+	}
+}
+
 // mayLeaveUploads reports whether a DeleteBucket may have deleted the bucket, but not its uploads.
 func (c *Checker) mayLeaveUploads(r *Record, round []*Record) bool {
 	if !r.Result.OK() {
@@ -302,7 +316,7 @@ func (c *Checker) mayLeaveUploads(r *Record, round []*Record) bool {
 // usesSurvivingUpload reports whether a request has succeeded with an upload of an earlier bucket.
 func (c *Checker) usesSurvivingUpload(r *Record) bool {
 	knows := func(b *Bucket) bool { _, ok := b.Uploads[r.Upload]; return ok }
-	return c.survivingUploads && r.Upload != 0 && r.Result.OK() && !slices.ContainsFunc(c.states, knows)
+	return !c.Strong && c.survivingUploads && r.Upload != 0 && r.Result.OK() && !slices.ContainsFunc(c.states, knows)
 }
 
 func isEmpty(b *Bucket) bool        { return len(b.Keys) == 0 }

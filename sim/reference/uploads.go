@@ -20,7 +20,7 @@ func (x *execution) createUpload() Result {
 	if (x.Hold || x.Mode != "") && !s.Lock {
 		return x.refusedEarly(badRequest())
 	}
-	if x.overlaps(func(o *Record) bool { return o.Kind == DeleteBucket && (o.Result.OK() || o.Result.Indefinite()) }) {
+	if !x.Strong && x.overlaps(func(o *Record) bool { return o.Kind == DeleteBucket && (o.Result.OK() || o.Result.Indefinite()) }) {
 		x.undefined = "an upload is created while its bucket is deleted"
 	}
 	v := x.newVersion(s)
@@ -327,7 +327,7 @@ func (x *execution) listUploads() Result {
 	}
 	entries = x.Query.page(entries)
 	// Uploads of an earlier bucket or of a stale replica may be listed too, but no open upload may be missing.
-	if got := x.Result.Listing; (x.survivingUploads || x.stale) && got != nil && !slices.ContainsFunc(entries, func(e Entry) bool { return !slices.Contains(got.Entries, e) }) {
+	if got := x.Result.Listing; (x.survivingUploads && !x.Strong || x.stale) && got != nil && !slices.ContainsFunc(entries, func(e Entry) bool { return !slices.Contains(got.Entries, e) }) {
 		return unspecified()
 	}
 	SortUploads(entries)
@@ -357,7 +357,7 @@ func (x *execution) listStoredParts() Result {
 	}
 	if x.Result.Listing == nil {
 		return notFound()
-	} else if x.survivingUploads {
+	} else if x.survivingUploads && !x.Strong {
 		return unspecified()
 	}
 	var needed []Entry

@@ -129,6 +129,7 @@ func decodeContainer(b []byte) *ContainerInfo {
 		Meta: f.Meta, Sysmeta: f.Sysmeta,
 		Unconfirmed: f.Majority == nil || !*f.Majority, Degraded: f.Majority != nil && !*f.Majority,
 	}
+	c.PutTimestamp, _ = swift.ParseTimestamp(string(f.PutTimestamp))       // zero if absent
 	c.DeleteTimestamp, _ = swift.ParseTimestamp(string(f.DeleteTimestamp)) // zero if absent
 	if c.ShardingState == "" {
 		c.ShardingState = "unsharded"

@@ -82,6 +82,7 @@ func containerOf(status int, h http.Header) *ContainerInfo {
 		Unconfirmed:   h.Get(Unconfirmed) != "",
 		Degraded:      h.Get(Unconfirmed) != "",
 	}
+	c.PutTimestamp, _ = swift.ParseTimestamp(h.Get(swift.BackendPutTimestamp))       // zero if absent
 	c.DeleteTimestamp, _ = swift.ParseTimestamp(h.Get(swift.BackendDeleteTimestamp)) // zero if absent
 	if c.ShardingState == "" {
 		c.ShardingState = "unsharded"

@@ -52,6 +52,7 @@ type ContainerInfo struct {
 	ObjectCount, Bytes                 int64
 	PolicyIndex                        int
 	ShardingState                      string
+	PutTimestamp                       swift.Timestamp   // of the creation, or of a later PUT or POST
 	DeleteTimestamp                    swift.Timestamp   // of the last container with this name; zero if there was none
 	Meta, Sysmeta                      map[string]string // lower case, without prefix
 	Unconfirmed                        bool              // not known to be from a majority of the primaries
@@ -257,6 +258,9 @@ func SetAccount(
 	}
 	return a
 }
+
+// ContainerOf returns the info in a container response, without caching it.
+func ContainerOf(resp *web.Response) *ContainerInfo { return containerOf(resp.Status, resp.Header) }
 
 // SetContainer returns the info in a container response and caches it, unless the response is
 // a failure.

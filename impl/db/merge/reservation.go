@@ -40,6 +40,16 @@ const (
 	// DeletionPending marks the proxy's response to a failed DELETE that it has not canceled.
 	DeletionPending = "X-Backend-Deletion-Pending"
 
+	// CommittedDeletion marks a container DELETE that has committed in the bucket's record. A server stores it whatever rows
+	// it has, and sets CommittedDeletionSysmeta to its timestamp. A dry run of the DELETE precedes the commit: it keeps its reservation,
+	// and responds with the token in Release. A dry run that has Release only ends that reservation.
+	// An object DELETE with this header needs no container.
+	CommittedDeletion        = "X-Backend-Committed-Deletion"
+	CommittedDeletionSysmeta = "X-Container-Sysmeta-Deletion-Committed"
+	CommittedDeletionKey     = "deletion-committed"
+	// UnlessStrong marks a container DELETE that has no record. It gets 503 if the container has been created in a strong policy meanwhile.
+	UnlessStrong = "X-Backend-Unless-Strong"
+
 	// AppliedStatus is the status that a container PUT or DELETE with a vote would have had if its account server had the account.
 	AppliedStatus = "X-Backend-Applied-Status"
 

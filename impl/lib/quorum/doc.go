@@ -82,10 +82,9 @@
 //   - A container POST that overlaps the container's DELETE can get 404 and still leave its
 //     metadata on a replica. A Swift PUT that creates the container again removes that metadata
 //     only if such a replica responds to both of its phases.
-//   - While the proxy cancels a container DELETE that gets 503, a read can get 404 although the
-//     container then stays.
-//   - A container DELETE and an overlapping object PUT can both succeed if a container server
-//     restarts between them.
+//   - Without the versioned_writes filter, a container DELETE has no record. It and an overlapping object PUT
+//     can then both succeed if a container server restarts between them. While the proxy cancels one
+//     that gets 503, a read can get 404 although the container then stays.
 //   - If a container is deleted and created again in a strong policy, proxies that do not share
 //     memcached can use its old policy for a minute, and so can any proxy that reaches only a
 //     replica that has missed both changes. A failed or concurrent creation with another policy can

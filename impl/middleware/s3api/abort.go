@@ -1,8 +1,13 @@
 package s3api
 
 import (
+	"cmp"
+	"errors"
 	"net/http"
+	"time"
 
+	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/object/collector"
 	"apus/impl/queue/multipart"
@@ -84,34 +89,61 @@ func (m *uploadManager) abortListed(u multipart.Upload) (bool, error) {
 // containers. Uploads that are newer than before belong to a new bucket of the same name.
 func (m *uploadManager) deleteSegments(before swift.Timestamp) error {
 	c := m.call
-	store := c.uploadStore()
+	store, watch := c.uploadStore(), host.StartStopwatch()
 	for _, container := range m.partContainers() {
 		p := swift.Path{Account: c.account(), Container: container}
-		var last multipart.Upload
-		for row, err := range store.List(c.ctx, p, "") {
-			if err != nil {
-				return err
-			}
-			u, number, ok := multipart.Parse(swift.Path{Account: p.Account, Container: container, Object: row.Name})
-			if !ok || u == last || !multipart.IsUploadID(u.ID) {
-				continue
-			}
-			if last = u; row.LastModified > before.ISO() {
-				continue
-			}
-			// A write that raced with the deletion can recreate the bucket.
-			if _, exists, err := store.Head(c.ctx, u.Object().Parent()); exists || err != nil {
-				return err
-			}
-			if err := m.endUpload(u, number == 0); err != nil {
-				return err
-			}
+		left, err := m.endUploads(p, before, watch)
+		if left {
+			err = cmp.Or(store.QueueContainer(c.ctx, p), err)
+		} else if err == nil {
+			err = store.Delete(c.ctx, p, swift.Timestamp{})
 		}
-		if err := store.Delete(c.ctx, p, swift.Timestamp{}); err != nil {
+		if err != nil && !errors.Is(err, errBucketExists) {
 			return err
 		}
 	}
 	return nil
+}
+
+const (
+	// cleanupTime is how long DeleteBucket deletes parts that it can leave to the collector.
+	cleanupTime = 500 * time.Millisecond
+	// concurrentAborts is how many uploads DeleteBucket ends at a time.
+	concurrentAborts = 8
+)
+
+var errBucketExists = errors.New("the bucket exists again")
+
+// endUploads ends the uploads in one container, and reports whether it has left any to the collector. It leaves only those
+// with a generation, because a new bucket of the name would inherit the others.
+func (m *uploadManager) endUploads(p swift.Path, before swift.Timestamp, watch host.Stopwatch) (left bool, err error) {
+	c := m.call
+	var g panics.Group
+	var last multipart.Upload
+	g.SetLimit(concurrentAborts)
+	store, hasGenerations := c.uploadStore(), false
+	for row, failure := range store.List(c.ctx, p, "") {
+		if err = failure; err != nil {
+			break
+		}
+		u, number, ok := multipart.Parse(swift.Path{Account: p.Account, Container: p.Container, Object: row.Name})
+		if !ok || u == last || !multipart.IsUploadID(u.ID) {
+			continue
+		}
+		bound := row.Generation() != ""
+		if last, hasGenerations = u, hasGenerations || bound; row.LastModified > before.ISO() || bound && watch.Elapsed() > cleanupTime {
+			left = left || bound
+			continue
+		}
+		// A write that raced with the deletion can recreate the bucket.
+		if _, exists, failure := store.Head(c.ctx, u.Object().Parent()); exists || failure != nil {
+			err = cmp.Or(failure, errBucketExists)
+			break
+		}
+		g.Go(func() error { return m.endUpload(u, number == 0) })
+	}
+	err = cmp.Or(g.Wait(), err)
+	return left || hasGenerations && err != nil, err
 }
 
 // endUpload frees the parts of an upload to a deleted bucket.

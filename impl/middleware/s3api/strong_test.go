@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -71,4 +72,53 @@ func TestStrongBucketLeavesPartsToCollector(t *testing.T) {
 	w.wantParts("part")
 	w.collect()
 	w.wantParts()
+}
+
+// replaceBucket gives the bucket the timestamps of one that has been deleted and created again.
+func (w *world) replaceBucket() {
+	w.Set("bucket", swift.BackendDeleteTimestamp, "0000000002.00000")
+	w.Set("bucket", swift.BackendPutTimestamp, "0000000003.00000")
+}
+
+func (w *world) makeStrong(t *testing.T) {
+	policies, err := policy.NewSet([]policy.Policy{{Name: "gold", Default: true, Strong: true}})
+	require.NoError(t, err)
+	*w.policies = *policies
+	w.Set("bucket", swift.BackendPutTimestamp, "0000000001.00000")
+}
+
+func TestNewBucketInheritsNoUpload(t *testing.T) {
+	for name, collect := range map[string]func(*world){
+		"sweep": (*world).collect,
+		"hint": func(w *world) {
+			require.NoError(t, w.daemonStore().QueueContainer(t.Context(), swift.Path{Account: "a", Container: "bucket+segments"}))
+			w.collectOnce()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "", "bucket")
+			w.makeStrong(t)
+			list, old := w.uploadParts("/bucket/key", nil, "old")
+			w.replaceBucket()
+			_, current := w.uploadParts("/bucket/key", nil, "new")
+			listing := w.ok("GET", "/bucket?uploads", "").Body
+			require.NotContains(t, listing, old)
+			require.Contains(t, listing, current)
+			w.fails("NoSuchUpload", "POST", "/bucket/key?uploadId="+old, list)
+			w.clock.Advance(time.Second)
+			collect(w)
+			w.wantParts("", "new") // the marker is empty
+		})
+	}
+}
+
+// Format version 13 has no generations, and a delete timestamp may be that of a canceled deletion.
+func TestUploadWithoutGenerationStaysOpen(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	list, id := w.uploadParts("/bucket/key", nil, "part")
+	w.makeStrong(t)
+	w.replaceBucket()
+	w.collect()
+	require.Contains(t, w.ok("GET", "/bucket?uploads", "").Body, id)
+	w.ok("POST", "/bucket/key?uploadId="+id, list)
 }

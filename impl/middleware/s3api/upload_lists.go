@@ -228,14 +228,17 @@ func (h *multipartHandler) listMultipartUploads() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.container(c.bucket); err != nil {
+	bucket, err := c.container(c.bucket)
+	if err != nil {
 		return nil, err
 	}
 	doc := listUploadsResult{
 		Bucket: c.bucket, KeyMarker: quote(keyMarker, urlEncode), UploadIDMarker: idMarker, Delimiter: quote(delimiter, urlEncode),
 		Prefix: quote(prefix, urlEncode), MaxUploads: limit, EncodingType: c.query.Get("encoding-type"),
 	}
-	entries, err := h.uploads.list(multipart.UploadQuery{Prefix: prefix, Delimiter: delimiter, KeyMarker: keyMarker, IDMarker: idMarker, Limit: int(limit) + 1})
+	entries, err := h.uploads.list(multipart.UploadQuery{
+		Prefix: prefix, Delimiter: delimiter, KeyMarker: keyMarker, IDMarker: idMarker, Limit: int(limit) + 1, Deleted: bucket.DeleteTimestamp,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -97,10 +97,14 @@ func (m *uploadManager) uploadWithID(id string) multipart.Upload {
 }
 
 // openUpload writes the record of a new upload, so that the collector knows of it, then its marker.
-func (m *uploadManager) openUpload(id string, marker *web.Request) error {
+func (m *uploadManager) openUpload(id string, marker *web.Request, bucket *info.ContainerInfo) error {
 	c := m.call
 	now := c.clock.Now()
 	record := &multipart.Record{Upload: m.uploadWithID(id), State: multipart.Open, Created: now.UTC(), Strong: c.isStrong()}
+	if c.policies.IsStrong(bucket.PolicyIndex) {
+		record.Generation = multipart.GenerationOf(bucket)
+		marker.Header.Set(listingOverride, marker.Header.Get(listingOverride)+"; "+multipart.GenerationParameter+string(record.Generation))
+	}
 	if _, err := c.uploadStore().Save(c.ctx, record); err != nil {
 		return err
 	}
@@ -118,7 +122,8 @@ func (m *uploadManager) openUpload(id string, marker *web.Request) error {
 // lookUpUpload reads the record and the marker of the requested upload.
 func (m *uploadManager) lookUpUpload() (*upload, error) {
 	c := m.call
-	if _, err := c.container(c.bucket); err != nil {
+	bucket, err := c.container(c.bucket)
+	if err != nil {
 		return nil, err
 	}
 	u := &upload{Upload: m.uploadWithID(c.query.Get("uploadId"))}
@@ -126,9 +131,10 @@ func (m *uploadManager) lookUpUpload() (*upload, error) {
 	if parsed, number, _ := multipart.Parse(u.Marker()); parsed != u.Upload || number > 0 {
 		return nil, u.noSuchUpload()
 	}
-	var err error
 	if u.record, err = c.loadRecord(u.Upload); err != nil {
 		return nil, err
+	} else if u.record.Generation.EndedBy(bucket.DeleteTimestamp) {
+		return nil, u.noSuchUpload()
 	}
 	containers := m.partContainers()
 	if u.record.Stored() {

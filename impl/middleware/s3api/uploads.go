@@ -91,7 +91,7 @@ func (h *multipartHandler) createMultipartUpload() (*web.Response, error) {
 	}
 	c.setStorageClass(r)
 	h.setListingParameters(r)
-	if err := h.uploads.openUpload(id, r); err != nil {
+	if err := h.uploads.openUpload(id, r, bucket); err != nil {
 		return nil, err
 	}
 	resp, err := xmlResponse(initiateResult{Bucket: c.bucket, Key: c.key, UploadID: id})

@@ -45,6 +45,7 @@ package collector
 import (
 	"context"
 	"hash/fnv"
+	"net/http"
 	"strings"
 	"sync"
 	"time"
@@ -57,6 +58,7 @@ import (
 	"apus/impl/queue/multipart"
 	"apus/impl/storage/sweep"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -225,6 +227,12 @@ func (c *Collector) examine(ctx context.Context, finder *multipart.Finder, name 
 	hint, err := c.store.ReadHint(ctx, name)
 	if hint == nil {
 		return Freed{}, err
+	} else if container, ok := hint.Container(); ok {
+		freed, err := c.endUploads(ctx, finder, container)
+		if err == nil {
+			err = c.store.DropHint(ctx, hint)
+		}
+		return freed, err
 	}
 	for range 2 { // both checks, if there is no grace period
 		record, err := c.store.LoadNamed(ctx, name)
@@ -267,6 +275,39 @@ func (c *Collector) examine(ctx context.Context, finder *multipart.Finder, name 
 	return Freed{}, nil
 }
 
+// endUploads deletes the parts of the uploads in a container that the deletion of their bucket has ended.
+func (c *Collector) endUploads(ctx context.Context, finder *multipart.Finder, container swift.Path) (total Freed, err error) {
+	name, _ := objectlock.BucketOf(container.Container)
+	bucket, _, err := c.store.Head(ctx, swift.Path{Account: container.Account, Container: name})
+	if err != nil {
+		return total, err
+	}
+	var last multipart.Upload
+	for row, err := range c.store.List(ctx, container, "") {
+		if err != nil {
+			return total, err
+		}
+		u, _, ok := multipart.Parse(swift.Path{Account: container.Account, Container: container.Container, Object: row.Name})
+		if !ok || u == last {
+			continue
+		}
+		last = u
+		record, err := c.store.Load(ctx, u) // the row may be encrypted
+		var freed Freed
+		switch {
+		case err != nil, !record.Generation.EndedIn(bucket):
+		case record.Held(c.host.Clock.Now()):
+			_, err = c.store.EnsureHint(ctx, u)
+		default:
+			freed, err = CollectNow(ctx, finder, record)
+		}
+		if total.Parts, total.Bytes = total.Parts+freed.Parts, total.Bytes+freed.Bytes; err != nil {
+			return total, err
+		}
+	}
+	return total, nil
+}
+
 // sweep queues a hint for each upload that is neither open nor a live object.
 func (c *Collector) sweep(ctx context.Context) {
 	// Records can exist without the queue, if no request has succeeded in queuing a hint yet.
@@ -298,7 +339,9 @@ func (c *Collector) sweepOne(ctx context.Context, name string) error {
 		live, err = c.store.Live(ctx, r)
 	case r.State == multipart.Open && !r.InDoubt:
 		if _, live, err = c.store.Head(ctx, r.Marker()); live {
-			_, live, err = c.store.Head(ctx, r.Object().Parent())
+			var bucket http.Header
+			bucket, live, err = c.store.Head(ctx, r.Object().Parent())
+			live = live && !r.Generation.EndedIn(bucket)
 		}
 	}
 	if !live && err == nil {

@@ -51,6 +51,8 @@ func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclai
 			done.ConfirmByDeletedMarker()
 		}
 		r, err = f.Swap(ctx, r, done) // a request may have claimed the upload since r was read
+	case refs.Outlived && !r.Closed():
+		r, err = f.Swap(ctx, r, r.With(multipart.Aborted))
 	case r.State == multipart.Completing || r.State == multipart.Replacing:
 		r, err = f.Swap(ctx, r, r.With(multipart.Open))
 	}
@@ -169,7 +171,7 @@ func deleteParts(ctx context.Context, s *multipart.Store, u multipart.Upload, pa
 const MaxManifestWrite = 30 * time.Minute
 
 // CollectNow deletes the unreferenced parts of an upload after a single check. The caller has
-// closed the record and deleted the marker. If a manifest write may be in flight, the parts are left
+// closed the record and deleted the marker, or the bucket's deletion has ended the upload. If a manifest write may be in flight, the parts are left
 // to the daemon. A hint remains in any case, for parts that are in flight or not listed yet.
 func CollectNow(ctx context.Context, f *multipart.Finder, r *multipart.Record) (Freed, error) {
 	hint, err := f.EnsureHint(ctx, r.Upload)

@@ -5,6 +5,7 @@ import (
 	"mime"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"apus/impl/swift"
@@ -13,7 +14,7 @@ import (
 // Hint requests that the collector examine an upload. It is an empty object whose content type
 // encodes the fields, so that listings show them.
 type Hint struct {
-	Name string // Upload.Name
+	Name string // Upload.Name, or see Container
 	// Completing is set if a manifest write was about to begin when the hint was queued.
 	Completing bool
 	// Checked is the time of the collector's first check, and Seen is a digest of its result.
@@ -66,7 +67,25 @@ func (s *Store) ReadHint(ctx context.Context, name string) (*Hint, error) {
 
 // Queue replaces an upload's hint by a new one, which starts a new grace period.
 func (s *Store) Queue(ctx context.Context, u Upload, completing bool) error {
-	p, contentType := hintPath(u.Name()), (&Hint{Completing: completing}).contentType()
+	return s.queue(ctx, u.Name(), completing)
+}
+
+const containerHintPrefix = "container/"
+
+// QueueContainer requests that the collector end the uploads in a parts container whose bucket has been deleted.
+func (s *Store) QueueContainer(ctx context.Context, p swift.Path) error {
+	return s.queue(ctx, containerHintPrefix+p.Account+"/"+p.Container, false)
+}
+
+// Container returns the parts container of a hint from QueueContainer. ok is false for the hint of an upload.
+func (h *Hint) Container() (p swift.Path, ok bool) {
+	rest, ok := strings.CutPrefix(h.Name, containerHintPrefix)
+	p.Account, p.Container, _ = strings.Cut(rest, "/")
+	return p, ok
+}
+
+func (s *Store) queue(ctx context.Context, name string, completing bool) error {
+	p, contentType := hintPath(name), (&Hint{Completing: completing}).contentType()
 	status := s.put(ctx, p, "", http.Header{"Content-Type": {contentType}, "X-Timestamp": {s.after(swift.Timestamp{}).Internal()}})
 	switch {
 	case status == http.StatusAccepted || status == http.StatusConflict: // a newer write has won

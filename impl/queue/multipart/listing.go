@@ -74,6 +74,8 @@ type UploadQuery struct {
 	// KeyMarker and IDMarker name the upload after which the listing begins. Without IDMarker it begins after the key.
 	KeyMarker, IDMarker string
 	Limit               int
+	// Deleted is the timestamp of the last deletion of a bucket with this name, whose uploads are omitted.
+	Deleted swift.Timestamp
 }
 
 // Entry is an open upload with the row of its marker or, if ID is empty, a common prefix.
@@ -170,6 +172,9 @@ func (s *uploadScan) read(ctx context.Context, q url.Values, marker string, limi
 	q.Set("limit", strconv.Itoa(limit))
 	rows, err := s.page(ctx, s.container, q, swift.ListingFilter{Unnumbered: true})
 	for _, row := range rows {
+		if row.Generation().EndedBy(s.Deleted) {
+			continue
+		}
 		key, id, isMarker := SplitMarker(row.Name)
 		if e, ok := s.entryOf(key, id); isMarker && ok && !s.found[[2]string{e.Key, e.ID}] {
 			e.Row, s.found[[2]string{e.Key, e.ID}] = row, true
@@ -211,7 +216,7 @@ func (s *uploadScan) probe(ctx context.Context, key string) error {
 			return err
 		}
 		for _, row := range rows {
-			if _, _, ok := SplitMarker(row.Name); ok {
+			if _, _, ok := SplitMarker(row.Name); ok && !row.Generation().EndedBy(s.Deleted) {
 				n++
 			}
 			marker = row.Name + row.Subdir

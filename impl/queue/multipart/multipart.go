@@ -33,6 +33,11 @@
 // A [Hint], in the container "hints", asks the collector to examine an upload soon. The container
 // "shared" lists uploads whose parts a manifest under another name refers to; they are kept.
 //
+// # Deleted buckets
+//
+// In a strong policy, the record and the marker's row have the bucket's [Generation]. The deletion of the bucket thus ends all its
+// uploads at once, whenever their parts are deleted.
+//
 // # Retries
 //
 // A conditional completion returns 200 only after its write has succeeded on a majority. If it got

@@ -35,8 +35,9 @@ const (
 // Record is the stored state of an upload.
 type Record struct {
 	Upload
-	State   State     `json:"state"`
-	Created time.Time `json:"created,omitzero"` // zero if unknown
+	State      State      `json:"state"`
+	Created    time.Time  `json:"created,omitzero"` // zero if unknown
+	Generation Generation `json:"generation,omitempty"`
 	// Deadline ends the lease of the request that holds the state Replacing or Completing.
 	Deadline time.Time `json:"deadline,omitzero"`
 	// InDoubt is set once a manifest write has ended without a definite outcome.

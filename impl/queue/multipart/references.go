@@ -47,6 +47,8 @@ type References struct {
 	Archived bool
 	// BucketDeleted is set if the bucket does not exist.
 	BucketDeleted bool
+	// Outlived is set if the bucket in which the upload began has been deleted. Another may have its name.
+	Outlived bool
 
 	// copyUnknown is set if the nodes know nothing of the version that the manifest is or would have become.
 	copyUnknown bool
@@ -141,6 +143,7 @@ func (s *search) noncurrent(ctx context.Context) error {
 		return err
 	}
 	s.refs.BucketDeleted = !exists
+	s.refs.Outlived = s.record.Generation.EndedIn(bucket)
 	_, versionErr := swift.ParseTimestamp(s.record.Version)
 	storedAsVersion, versioned := versionErr == nil, bucket.Get("X-Container-Sysmeta-Versions-Container") != ""
 	if storedAsVersion || versioned || !exists { // versions can outlast a failed DeleteBucket

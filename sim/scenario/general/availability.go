@@ -52,7 +52,7 @@ func (b *bucket) alwaysServes(op reference.Op) bool {
 	// The others need a majority that has had the earlier writes, which an eventual policy does not write back.
 	plainWrite := slices.Contains([]reference.Kind{reference.Put, reference.Copy, reference.Delete}, op.Kind) && b.checker.States()[0].Versioning == ""
 	basic := op.Kind.Reads() || plainWrite
-	if op.Kind == reference.DeleteBucket || !basic && !g.cfg.Strong && len(b.victims) > 1 {
+	if !g.cfg.Strong && (op.Kind == reference.DeleteBucket || !basic && len(b.victims) > 1) {
 		return false
 	}
 	if g.cfg.S3ACL && !g.cfg.Strong && (op.Kind.Reads() || op.Source != "") && b.checker.GrantsDiffer(cmp.Or(op.Source, op.Key)) {
@@ -65,7 +65,7 @@ func (b *bucket) alwaysServes(op reference.Op) bool {
 // expectService reads and then overwrites each key, none of which may fail, whatever has failed before.
 func (b *bucket) expectService(ctx context.Context, because string) {
 	g := b.generator
-	if g.has(bucketOperations) { // a deletion that has failed must be repeated; see docs/known-issues.md
+	if g.has(bucketOperations) && !g.cfg.Strong { // a deletion that has failed must be repeated; see docs/known-issues.md
 		return
 	}
 	for _, key := range g.keys {

@@ -303,6 +303,8 @@ func (g *generator) smallScript(faults []message.Fault) (rounds []round) {
 func (g *generator) anyEpisode(faults []message.Fault) []round {
 	switch n := g.rng.IntN(16); {
 	case !g.isFree() || g.racing:
+	case n%3 == 0 && g.cfg.Strong && g.has(bucketOperations):
+		return g.tearDown(faults)
 	case n < 6 && g.lossy && !g.probing:
 		return g.diverge(faults)
 	case n == 6:

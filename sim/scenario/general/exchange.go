@@ -152,6 +152,7 @@ func (e *exchange) noteFailedWrite(rec *reference.Record, killed bool) {
 // those arrive, they stay on the disks without a row; see docs/known-issues.md.
 func (b *bucket) noteQueuedRows(rec *reference.Record) {
 	switch queued := rec.Key != "" && !rec.Kind.Reads() && rec.RowQueued; {
+	case queued && b.generator.cfg.Strong && !rec.Result.Indefinite(): // the proxy has sent the row again, or undone the write
 	case queued && rec.Start.Before(b.deleted):
 		b.failedOnMajority = append(b.failedOnMajority, rec.Key)
 	case queued:

@@ -180,7 +180,7 @@ func (g *generator) useSwift(op *ref.Op) {
 
 // permitsSwift reports whether the model has rules for writes through the Swift API in the bucket.
 func (g *generator) permitsSwift() bool {
-	return !g.has(objectLock) && !g.has(bucketOperations) && (g.cfg.Strong || !g.has(suspension))
+	return !g.has(objectLock) && (g.cfg.Strong || !g.has(bucketOperations) && !g.has(suspension))
 }
 
 // onArchive draws an operation for legacy versioning, or an S3 deletion that must restore nothing.

@@ -149,7 +149,9 @@ func (b *bucket) overlap(ctx context.Context, exchanges []*exchange, pass func()
 		exchanges[0].send(ctx)
 		return exchanges
 	}
-	reserves := slices.ContainsFunc(exchanges, func(e *exchange) bool { return e.Kind == reference.CreateBucket || e.Kind == reference.DeleteBucket })
+	reserves := slices.ContainsFunc(exchanges, func(e *exchange) bool {
+		return e.Kind == reference.CreateBucket || e.Kind == reference.DeleteBucket && !b.generator.cfg.Strong
+	})
 	race := b.run.scheduler.NewRace(b.run.world.Stream("race of "+exchanges[0].tag()), !reserves) // the reservation would expire
 	if pass != nil {
 		race.GoDaemon(pass)

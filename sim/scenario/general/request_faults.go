@@ -139,6 +139,9 @@ func subRequests(k reference.Kind, versioned bool) int {
 // aim returns a fault at a sub-request that an operation is likely to have.
 func (g *generator) aim(f message.Fault, k reference.Kind) message.Fault {
 	n := subRequests(k, g.state.Versioning != "")
+	if k == reference.DeleteBucket && g.cfg.Strong { // it has a record
+		n *= 2
+	}
 	inBody := f.Effect == message.Truncate || f.Effect == message.Abandon
 	if f.Writes = f.Writes || !k.Reads() && g.oneIn(2); f.Writes || inBody {
 		n = (n + 2) / 3

@@ -159,7 +159,7 @@ func (g *generator) number(op reference.Op) step {
 	if g.cfg.S3ACL && op.Setting == reference.ACLSetting {
 		op.Swift, op.Corrupt = false, false
 	}
-	if op.Kind == reference.DeleteBucket && g.cfg.Strong && !g.has(multipart) && !g.has(objectLock) && op.User == reference.Owner { // it would leave uploads, and is refused with locks
+	if op.Kind == reference.DeleteBucket && g.cfg.Strong && !g.has(objectLock) && op.User == reference.Owner { // it is refused with locks
 		op.Swift = g.oneIn(2)
 	}
 	g.steps++

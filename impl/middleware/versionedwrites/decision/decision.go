@@ -170,6 +170,10 @@ const (
 	Erase    Action = "erase"    // writes a tombstone
 	Discard  Action = "discard"  // writes the tombstone of a staged version, without waiting for a row
 	Settings Action = "settings" // sends Method to the bucket
+
+	Unfence        Action = "unfence"         // is like Settings, and removes the fence of a deletion
+	DeleteVersions Action = "delete-versions" // deletes the versions container
+	DeleteBucket   Action = "delete-bucket"   // deletes the bucket
 )
 
 // Effect is one write of a committed operation.
@@ -186,7 +190,12 @@ type Effect struct {
 
 // HasRow reports whether the effect changes the row of its target.
 func (e Effect) HasRow() bool {
-	return e.Action != "" && e.Action != Verify && e.Action != Discard && e.Action != Settings
+	return !slices.Contains([]Action{"", Verify, Discard, Settings, Unfence, DeleteVersions, DeleteBucket}, e.Action)
+}
+
+// DeletesContainer reports whether the effect is part of the deletion of a bucket.
+func (e Effect) DeletesContainer() bool {
+	return e.Action == DeleteVersions || e.Action == DeleteBucket
 }
 
 // Equal reports whether two effects are the same, also if one has been decoded from a record.

@@ -10,6 +10,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/db/merge"
 	"apus/impl/middleware/versionedwrites/archive"
+	"apus/impl/middleware/versionedwrites/record"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -209,7 +210,13 @@ func (f *filter) choosePolicy(req *web.Request, containerInfo *info.ContainerInf
 	return nil
 }
 
-// deleteContainer deletes a container and its versions container, both of which must be empty.
+// The reasons for which a container DELETE gets 409.
+const (
+	hasVersions = "Delete all versions before deleting container."
+	hasObjects  = "There was a conflict when trying to complete your request."
+)
+
+// deleteContainer deletes an eventually consistent container and its versions container, both of which must be empty.
 func (f *filter) deleteContainer(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	containerInfo := f.settings(ctx, req, path)
 	name := containerInfo.VersionsContainer()
@@ -225,12 +232,11 @@ func (f *filter) deleteContainer(ctx context.Context, req *web.Request, path swi
 	if name == "" {
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	const hasVersions = "Delete all versions before deleting container."
 	hidden := swift.Path{Account: path.Account, Container: name}
 	if errResp := f.requireEmpty(ctx, req, hidden, hasVersions); errResp != nil {
 		return errResp
 	}
-	if errResp := f.requireEmpty(ctx, req, path, "There was a conflict when trying to complete your request."); errResp != nil {
+	if errResp := f.requireEmpty(ctx, req, path, hasObjects); errResp != nil {
 		return errResp
 	}
 	// Delete the versions container first: a version written after this is rejected, and one
@@ -297,19 +303,28 @@ func (f *filter) createRequest(req *web.Request, version string, hidden swift.Pa
 // requireEmpty returns nil if a majority lists no object in the container, and an error
 // response otherwise.
 func (f *filter) requireEmpty(ctx context.Context, req *web.Request, path swift.Path, conflict string) *web.Response {
+	switch entries, err := f.firstRows(ctx, req, path, 1); {
+	case err != nil:
+		return web.NewResponse(http.StatusServiceUnavailable)
+	case len(entries) > 0:
+		return web.HTML(http.StatusConflict, conflict)
+	}
+	return nil
+}
+
+// firstRows returns the first objects that a majority lists. A missing container has none.
+func (f *filter) firstRows(ctx context.Context, req *web.Request, path swift.Path, limit int) ([]entry, error) {
 	list := f.mover.Request(req, http.MethodGet, "v1", path)
-	list.SetQuery(url.Values{"format": {"json"}, "limit": {"1"}})
+	list.SetQuery(url.Values{"format": {"json"}, "limit": {strconv.Itoa(limit)}})
 	info.RequireMajority(list)
 	resp := f.next.Serve(ctx, list)
 	text, err := resp.ReadAll(maxListing)
 	entries, ok := decodeListing(text)
 	switch {
 	case resp.Status == http.StatusNotFound:
-		return nil
+		return nil, nil
 	case !resp.OK() || err != nil || !ok:
-		return web.NewResponse(http.StatusServiceUnavailable)
-	case len(entries) > 0:
-		return web.HTML(http.StatusConflict, conflict)
+		return nil, record.Unexpected(list, resp)
 	}
-	return nil
+	return entries, nil
 }

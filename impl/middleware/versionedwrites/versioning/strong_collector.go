@@ -81,7 +81,7 @@ func (c *Collector) collect(ctx context.Context, i record.Intent) error {
 	o := c.filter.ownRequest(i.Path)
 	s := o.inPolicy(nil, i.Policy)
 	if !i.Path.IsObject() {
-		s.txn = o.records().Transaction(i.Subject, &settingsWriter{objectRequest: o})
+		s.txn = o.records().Transaction(i.Subject, &bucketWriter{objectRequest: o})
 	}
 	s.txn.Resume(i)
 	if err := s.txn.Begin(ctx); err != nil {

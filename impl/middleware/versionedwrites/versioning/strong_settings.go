@@ -74,17 +74,18 @@ func (f *filter) whileUnversioned(ctx context.Context, client *web.Request, buck
 // It gets 409, with this header, if the settings have changed.
 const SettingsHeader = "X-Backend-Depends-On-Settings"
 
-// NewSettings builds the part of the filter that a pipeline without object versioning needs: it orders the changes of settings.
+// NewSettings builds the part of the filter that a pipeline without object versioning needs: it orders the changes of settings,
+// and the deletion of buckets.
 func NewSettings(env *middleware.Env) web.Filter {
 	return func(next web.Handler) web.Handler {
 		f := newFilter(next, env.Swift, clockOf(env))
-		return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		return fence{f, web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 			if req.Header[SettingsHeader] == nil {
 				return next.Serve(ctx, req)
 			}
 			_, path, _ := req.Swift()
 			return f.writeSettings(ctx, req, path)
-		})
+		})}
 	}
 }
 
@@ -103,7 +104,7 @@ func (f *filter) writeSettings(ctx context.Context, req *web.Request, path swift
 		return denial
 	}
 	ctx = context.WithoutCancel(ctx)
-	w := &settingsWriter{objectRequest: &objectRequest{filter: f, req: req, path: path}}
+	w := f.bucketWriter(req, path)
 	txn := w.records().Transaction(record.Subject{Path: path, Policy: bucket.PolicyIndex}, w)
 	defer f.keys.Acquire(ctx, path.String())()
 	refusal, err := record.Commit(ctx, txn, func() (*reply, []decision.Effect, error) {
@@ -141,14 +142,42 @@ func (r *reply) response() *web.Response {
 	return &web.Response{Status: r.status, Header: r.header, Body: web.Slice(r.body), ContentLength: int64(len(r.body))}
 }
 
-// settingsWriter applies the effects in the record of a bucket.
-type settingsWriter struct {
+// bucketWriter applies the effects in the record of a bucket.
+type bucketWriter struct {
 	*objectRequest
 	last *reply // to the last effect
+	// reserved holds the deletions for which the request has reserved a container.
+	reserved []decision.Effect
+	// revived reports that the last deletion has been given up after its commit.
+	revived bool
+}
+
+func (f *filter) bucketWriter(req *web.Request, bucket swift.Path) *bucketWriter {
+	hidden, _ := hiddenContainer(bucket.Container)
+	return &bucketWriter{objectRequest: &objectRequest{filter: f, req: req, path: bucket, hidden: hidden}}
+}
+
+// refresh reads the settings of a container, without using a lease.
+func (w *bucketWriter) refresh(ctx context.Context, p swift.Path) (*info.ContainerInfo, error) {
+	now := info.RefreshContainer(ctx, w.next, w.req, p.Account, p.Container)
+	if now.Status >= http.StatusInternalServerError {
+		return now, lookupError(p, now)
+	}
+	return now, nil
+}
+
+func lookupError(p swift.Path, failed *info.ContainerInfo) error {
+	return &record.StatusError{Method: http.MethodHead, Path: p.String(), Status: failed.Status}
+}
+
+// unavailable returns the response to a request that may or may not have taken effect.
+func (w *bucketWriter) unavailable(err error) *web.Response {
+	w.req.Meta.Log.Warn("cannot confirm or change the state of a bucket", "path", w.path.String(), "txn", w.req.Meta.TxnID, "err", err)
+	return web.NewResponse(http.StatusServiceUnavailable)
 }
 
 // decide returns the effect of the client's request, or the response that refuses it.
-func (w *settingsWriter) decide(ctx context.Context, basis []string) ([]decision.Effect, *web.Response) {
+func (w *bucketWriter) decide(ctx context.Context, basis []string) ([]decision.Effect, *web.Response) {
 	now := info.RefreshContainer(ctx, w.next, w.req, w.path.Account, w.path.Container)
 	if now.Status >= http.StatusInternalServerError {
 		return nil, web.NewResponse(http.StatusServiceUnavailable)
@@ -172,13 +201,17 @@ func (w *settingsWriter) decide(ctx context.Context, basis []string) ([]decision
 }
 
 // Applied implements record.Applier. A finished change is retired at once, so any other is applied again.
-func (w *settingsWriter) Applied(context.Context, decision.Effect) (bool, error) { return false, nil }
+func (w *bucketWriter) Applied(context.Context, decision.Effect) (bool, error) { return false, nil }
 
 // Apply implements record.Applier.
-func (w *settingsWriter) Apply(ctx context.Context, e decision.Effect) error {
-	switch now := info.RefreshContainer(ctx, w.next, w.req, w.path.Account, w.path.Container); {
-	case now.Status >= http.StatusInternalServerError:
-		return &record.StatusError{Method: http.MethodHead, Path: w.path.String(), Status: now.Status}
+func (w *bucketWriter) Apply(ctx context.Context, e decision.Effect) error {
+	if e.DeletesContainer() {
+		return w.applyDeletion(ctx, e)
+	}
+	w.release(ctx) // a reservation would hold the POST back
+	switch now, err := w.refresh(ctx, w.path); {
+	case err != nil:
+		return err
 	case now.DeleteTimestamp.After(e.At): // the change must not reach a later bucket with the same name
 		w.last = consume(web.NewResponse(http.StatusServiceUnavailable))
 		return errNoContainer

@@ -85,7 +85,10 @@ var _ web.Handler = (*filter)(nil)
 
 // New builds the filter.
 func New(env *middleware.Env) web.Filter {
-	return func(next web.Handler) web.Handler { return newFilter(next, env.Swift, clockOf(env)) }
+	return func(next web.Handler) web.Handler {
+		f := newFilter(next, env.Swift, clockOf(env))
+		return fence{f, f}
+	}
 }
 
 func clockOf(env *middleware.Env) host.Clock {

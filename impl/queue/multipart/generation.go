@@ -1,0 +1,43 @@
+package multipart
+
+import (
+	"net/http"
+	"strings"
+
+	"apus/impl/client/info"
+	"apus/impl/swift"
+)
+
+// Generation binds an upload to the strongly consistent bucket in which it began. It is a timestamp that precedes the
+// deletion of that bucket, but not that of any earlier one of the name. It is empty for other uploads.
+type Generation string
+
+// GenerationParameter precedes the generation in the hash of a marker's row.
+const GenerationParameter = "s3_generation="
+
+// GenerationOf returns the generation of an upload that begins in a bucket.
+func GenerationOf(bucket *info.ContainerInfo) Generation {
+	if bucket.DeleteTimestamp.After(bucket.PutTimestamp) { // its objects have kept it in existence
+		return Generation(bucket.DeleteTimestamp.Internal())
+	}
+	return Generation(bucket.PutTimestamp.Internal())
+}
+
+// EndedBy reports whether the deletion of a bucket with this timestamp has ended the upload.
+func (g Generation) EndedBy(deletion swift.Timestamp) bool {
+	at, err := swift.ParseTimestamp(string(g))
+	return err == nil && deletion.After(at)
+}
+
+// EndedIn is like EndedBy, given the response header of the bucket, which need not exist.
+func (g Generation) EndedIn(bucket http.Header) bool {
+	deletion, _ := swift.ParseTimestamp(bucket.Get(swift.BackendDeleteTimestamp)) // zero if there has been none
+	return g.EndedBy(deletion)
+}
+
+// Generation returns the generation in the row of a marker.
+func (r Row) Generation() Generation {
+	_, rest, _ := strings.Cut(r.Hash, GenerationParameter)
+	value, _, _ := strings.Cut(rest, ";")
+	return Generation(value)
+}
