@@ -151,7 +151,9 @@ func (f *filter) createVersionsContainer(
 		}
 		resp := f.next.Serve(ctx, create)
 		resp.Discard()
-		if !resp.OK() && resp.Status != http.StatusConflict {
+		if resp.Status == http.StatusInsufficientStorage {
+			return false, web.NewResponse(resp.Status)
+		} else if !resp.OK() && resp.Status != http.StatusConflict {
 			return false, web.HTML(http.StatusInternalServerError, "Error enabling object versioning")
 		}
 		adopts := resp.Status != http.StatusCreated && containerInfo.VersionsContainer() == "" && (containerInfo.OK() || req.Method == http.MethodPut)

@@ -36,6 +36,8 @@ func (f *filter) announceVersioning(ctx context.Context, req *web.Request, bucke
 	resp := f.next.Serve(ctx, post)
 	if resp.Discard(); resp.OK() || resp.Status == http.StatusNotFound { // the client's request deals with a missing container
 		return nil
+	} else if resp.Status == http.StatusInsufficientStorage {
+		return web.NewResponse(resp.Status)
 	}
 	return web.NewResponse(http.StatusServiceUnavailable)
 }
@@ -119,6 +121,8 @@ func (f *filter) writeSettings(ctx context.Context, req *web.Request, path swift
 		return refusal.response()
 	case err == nil:
 		_ = txn.Retire(ctx) // otherwise the next change applies this one again
+	case isFull(err) && !txn.MayCommit():
+		return web.NewResponse(http.StatusInsufficientStorage)
 	case !errors.Is(err, record.ErrVoid):
 		req.Meta.Log.Warn("cannot finish a change of settings", "path", path.String(), "txn", req.Meta.TxnID, "err", err)
 		return web.NewResponse(http.StatusServiceUnavailable)
@@ -219,6 +223,7 @@ func (w *bucketWriter) Apply(ctx context.Context, e decision.Effect) error {
 	req := w.mover.Request(w.req, e.Method, "v1", w.path)
 	maps.Copy(req.Header, http.Header(e.Header).Clone())
 	req.Header.Set("X-Timestamp", e.At.Internal())
+	swift.UseReserve(req.Header, swift.WholeReserve)
 	resp := w.next.Serve(ctx, req)
 	switch w.last = consume(resp); {
 	case resp.OK():
