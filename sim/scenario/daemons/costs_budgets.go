@@ -14,6 +14,7 @@ package daemons
 // write-ahead log costs a sync of each directory above it, and a purge one of the device. Each server
 // rewrites a device's label every 10 minutes, and a database auditor samples a device before each pass.
 // A write tries a node that refuses connections, so that a restarted node misses nothing.
+// It opens and reads an update slot, and writes it twice. A new slot costs two syncs of directories.
 //
 // "min-max" is for work that must not be skipped: each server syncs the writes that it
 // acknowledges, a partition is compared with every other replica, an auditor reads every
@@ -23,12 +24,12 @@ const costsTable = `
 put: 20 small objects, one after another
   client                       0       0           25617      0      0      0      0       0      0                  0         0      0
   container-server         60-60       0            7236     21      0     70      9   60-75    544                  0     26612     60
-  object-server            60-60      13           32562    211     40    363    207   60-76    469                 40    149793     60
+  object-server            60-60      13           32562    246     87    466    207   60-76    469                987    211774     60
   proxy-server                20       5           95676      0      0      0      0       0      0                  0         0     20
 together: 5 times 8 small objects at the same instant
   client                       0      32           51295      0      0      0      0       0      0                  0         0      0
   container-server       120-120       0           14472     31      0     70      9   10-96    946                  0     53112    120
-  object-server          120-120      62           65485    203     36    582    372   10-73    803                 36    299642    120
+  object-server          120-120      62           65485    325    144    811    372  10-125    803               1576    424744    120
   proxy-server                40      35          191713      0      0      0      0       0      4                  0         0     40
 get: 20 small objects
   client                       0       0            5075      0      0      0      0       0      0                  0         0      0
@@ -54,22 +55,22 @@ list: 20 listings of a container, 20 of the account
 post: metadata of 20 objects
   client                       0       0            5879      0      0      0      0       0      0                  0         0      0
   container-server         60-60       0            7236     17      0     69      9   60-75    534                  0     33711     60
-  object-server            60-60      13           42632    236     52    238     72   60-75    716                 52     18703     60
+  object-server            60-60      13           42632    276    102    346     72   60-75    716               1002     97114     60
   proxy-server                20       5           33948      0      0      0      0       0      3                  0         0     20
 copy: 20 objects
   client                       0       0            5507      0      0      0      0       0      0                  0         0      0
   container-server         60-61       0            7783     30     16     74      9   60-75    572              41224     26612     61
-  object-server           80-140      15          120077    318    122    371    192   60-75   1097              61261    152853    140
+  object-server           80-140      15          120077    366    177    481    192   60-75   1097              61261    214774    140
   proxy-server                21       6          137581      0      0      0      0       0      3                  0         0     21
 delete: 20 objects
   client                       0       0            5135      0      0      0      0       0      0                  0         0      0
   container-server         60-60       0            7416     17      0     69      9   60-75    473                  0     21226     60
-  object-server            60-60      15           28883    280     74    260    132   60-75    654                 74     15521     60
+  object-server            60-60      15           28883    300    114    358    132   60-75    654               1014     64654     60
   proxy-server                20       5           30330      0      0      0      0       0      3                  0         0     20
 segments: 20 objects of 20 KiB
   client                       0       0          417185      0      0      0      0       0      0                  0         0      0
   container-server         60-61       0            7783     22     16     69      9   60-75    544              41224     26612     61
-  object-server            60-60      13           34129    156     43    351    192   60-75    471                 43   2534207     60
+  object-server            60-60      13           34129    208     98    522    192   60-75    471                998   2549614     60
   proxy-server                21       6         1271987      0      0      0      0       0      3                  0         0     21
 large: an object of 20 segments, read twice
   account-server               4       0            1680      5     25      0      0       0     35              62644         0      4
@@ -128,14 +129,14 @@ new: 2 passes of all daemons after a new object
   object-expirer               0      14            4982      8     10      4      2       0      8               2031      2031     10
   object-reconstructor        0       0               0     24     32      8      8       0     16               7511      7511     24
   object-replicator            0      77           16884    112    157     25     33      40    667              27750     14309     48
-  object-server            99-99       3            7959     71     56     35     32      40    499              10175     10230      3
+  object-server            99-99       3            7959     71     59     41     32      40    499              10258     14981      3
   object-updater               0       0               0     28     37     10      9       0     99               8349      8349      9
   proxy-server                 4       8            6397      0      0      0      0       0      3                  0         0      4
 away: 60 small objects and a container while a node is down
   account-server              10       0            2088     16     37      8      0      12     77              84161       352     10
   client                       0       2           77145      0      0      0      0       0      0                  0         0      0
   container-server           262       4           33521     34     34    269     31     295   2223              41224    287501    264
-  object-server          180-180     129          129772    404      6   1147   1001 180-592   1667                  6    562279    324
+  object-server          180-180     129          129772    489    180   1347   1001 180-592   1667               2880    672718    324
   proxy-server                64      59          289272      0      0      0      0       0      5                  0         0     89
 back: 3 passes of all daemons, started after the node is back
   account-auditor              0       0               0    129    439     63     47      68    661             974914    341354     27
@@ -176,13 +177,13 @@ full: 20 small objects written and read 3 times while the disk of a node is full
   client                       0       2           31959      0      0      0      0       0      0                  0         0      0
   container-server           260       0           32119    135     20    258     16     275   2106              43285    110750    260
   container-server*          128       0           32281    254     20    252    126       6   1161              43285         0    254
-  object-server              266      10          200780   1073    273   1358    786     548   2811              68273    168005    392
+  object-server              266      10          200780   1073    366   1485    786     548   2811              68273    312078    392
   object-server*            5-38       0           48955     71     37      0      0       0    287              35100         0     39
   proxy-server               123      12          217000      0      0      0      0       0      5                  0         0    124
 beside: 5 times 8 objects of 100 KiB at the same instant
   account-server              32       0           13888      5     45      0      0       0    259              63380         0     32
   client                       0      33         4127655      0      0      0      0       0      0                  0         0      0
   container-server       120-128       0           23216     38     40    113      9  10-119   1099              74332     54091    128
-  object-server          120-120      60           68742    369    360    614    399  10-330   1409               1094  12534313    120
+  object-server          120-120      60           68742    482    472    960    399  10-330   1409               2992  12534313    120
   proxy-server                72      56        12617153      0      0      0      0       0      5                  0         0     72
 `
