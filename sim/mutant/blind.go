@@ -24,7 +24,7 @@ func blindBugs() []Mutant {
 				"if w.header == nil {"}),
 		short(foundBy("full-disks", "account-deletion-needs-room", "accounts cannot be deleted when disks are full", "model/unavailable",
 			Edit{"impl/account/account.go", "\tif errResp := s.CheckDevice(t.Device); errResp != nil {\n",
-				"\tif errResp := s.CheckSpace(t.Device); errResp != nil {\n"})),
+				"\tif errResp := s.CheckSpace(t.Device, ballast.Upload); errResp != nil {\n"})),
 		foundByBackend("objects", "waiting-keeps-place", "an SSYNC request that times out waiting for a busy device keeps its slot, until the server accepts no more of them", "no leak",
 			Edit{"impl/object/ssync.go", "\treleaseSlot, err := c.s.ssyncSlots.acquire(ctx, c.dev, int(cfg.perDevice), cfg.wait-watch.Elapsed())\n" +
 				"\tif err != nil {\n\t\tunlock()\n\t\tfree()\n\t\treturn nil, err\n",

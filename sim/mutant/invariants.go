@@ -30,7 +30,7 @@ func invariantBugs() []Mutant {
 		foundByBackend("shards", "reverse-listing-skips-a-shard", "a reverse listing omits the shard in which its marker lies", "model/listing",
 			Edit{"impl/db/broker/page.go", "nearest, follows = \"max(upper)\", \"upper < ? AND upper <> ''\"", "includes = \"upper < ?1 AND upper <> ''\""}),
 		short(foundBy("full-disks", "no-room-for-deletions", "on disks that are full up to the reserve, nothing can be deleted to free space", "model/unavailable",
-			Edit{"impl/storage/diskfile/writer.go", "		defer w.Close()\n		err = w.Commit(ts, Metadata{})\n", "\t\tdefer w.Close()\n\t\tif err := w.reserve(-1); err != nil {\n" +
+			Edit{"impl/storage/diskfile/writer.go", "		defer w.Close()\n		err = w.Commit(ts, Metadata{})\n", "\t\tdefer w.Close()\n\t\tif err := o.Admit(0); err != nil {\n" +
 				"\t\t\treturn wrapError(\"diskfile.Delete\", o.Dir, err)\n\t\t}\n\t\terr = w.Commit(ts, Metadata{})\n"})),
 		inCases("cases=requests mode=beyond consistency=eventual features=objects", "oldest-async-update-wins", "of several pending updates for one listing entry, the oldest is sent",
 			Edit{"impl/storage/diskfile/async.go", "	for i := len(entries) - 1; i >= 0; i-- {\n		e := entries[i]\n", "	for _, e := range entries {\n"}),

@@ -166,7 +166,9 @@ func (s *Store) put(ctx context.Context, p swift.Path, body string, header http.
 	if status = send(p, body, header); status != http.StatusNotFound {
 		return status
 	}
-	send(p.Parent(), "", s.replicatedPolicy()) // the next request reports a failure
+	if status = send(p.Parent(), "", s.replicatedPolicy()); status == http.StatusInsufficientStorage { // the next request reports any other failure
+		return status
+	}
 	return send(p, body, header)
 }
 

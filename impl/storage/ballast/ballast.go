@@ -19,7 +19,6 @@ package ballast
 import (
 	"errors"
 	"io/fs"
-	"path"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -39,6 +38,8 @@ const (
 	lockTimeout = 5 * time.Second
 	// firstStep is the least number of bytes that are released at once.
 	firstStep = 16 << 10
+	// xfsNameBytes is about what XFS wants free before it creates a file. Each of its refusals is slow.
+	xfsNameBytes = 320 << 10
 )
 
 // device is the ballast of one device.
@@ -185,26 +186,60 @@ func grow(f host.File, size int64, st host.StatFS) error {
 	return err
 }
 
-// release frees an inode if the device has none, and otherwise step bytes. It reports whether it has freed anything.
-func (d *device) release(bytes host.File, step int64, st host.StatFS) bool {
-	if lacksInodes(st) {
-		if have := d.inodes(); len(have) > 0 {
-			return d.fs.Remove(d.inodeFile(have[len(have)-1])) == nil
-		}
+// releaseInode reports whether it has freed an inode.
+func (d *device) releaseInode() bool {
+	have := d.inodes()
+	if len(have) == 0 || d.fs.Remove(d.inodeFile(have[len(have)-1])) != nil {
+		return false
 	}
-	info, err := bytes.Stat()
-	return err == nil && info.Size() > 0 && bytes.Truncate(max(info.Size()-step, 0)) == nil
+	d.awaitInode()
+	return true
 }
 
-// draw repeats a call that has failed for lack of space, and releases twice as much before each further attempt.
-// The lock keeps other processes from refilling the ballast in between.
+func (d *device) isXFS() bool {
+	x, ok := d.fs.(host.XFS)
+	return ok && x.XFSInodeSize(d.dir) != 0
+}
+
+// awaitInode briefly waits until an inode is free. XFS frees a removed file in the background, which StatFS hastens.
+func (d *device) awaitInode() {
+	if !d.isXFS() {
+		return
+	}
+	for pause := 50 * time.Microsecond; pause < 10*time.Millisecond; pause *= 2 {
+		if st, err := d.fs.StatFS(d.dir); err != nil || !lacksInodes(st) {
+			return
+		}
+		time.Sleep(pause)
+	}
+}
+
+// shrink frees up to step bytes of a file, and reports whether it has freed any.
+func shrink(f host.File, step int64) bool {
+	info, err := f.Stat()
+	return err == nil && info.Size() > 0 && f.Truncate(max(info.Size()-step, 0)) == nil
+}
+
+// draw repeats a call that has failed for lack of space. Before each further attempt it releases what the device
+// lacks: an inode, or twice as many bytes as before. The lock keeps other processes from refilling in between.
 func (d *device) draw(need demand, failure error, call func() error) error {
 	_ = d.locked(func(bytes host.File) { // without a ballast the failure stands
 		defer d.refillLocked(bytes)
+		step := need.bytes + firstStep
+		if need.name && d.isXFS() {
+			step = xfsNameBytes
+		}
 		failure = call() // space may have been freed meanwhile
-		for step := need.bytes + firstStep; need.unmet(failure, step); step = min(2*step, d.limit) {
-			st, err := d.fs.StatFS(path.Dir(d.dir))
-			if err != nil || !need.exceeds(st) || !d.release(bytes, step, need.relevant(st)) {
+		for attempt := 1; need.unmet(failure, attempt); attempt++ {
+			st, err := d.fs.StatFS(d.dir)
+			if err != nil {
+				return
+			}
+			gotInode := need.lacksInode(st) && d.releaseInode()
+			if need.lacksBytes(st) && shrink(bytes, step) {
+				step *= 2
+			} else if !gotInode {
+				failure = call() // another call may have freed space just before StatFS
 				return
 			}
 			failure = call()

@@ -103,30 +103,32 @@ type demand struct {
 }
 
 const (
-	// A file system may refuse a call while it reports up to slackBytes or slackInodes as free.
-	slackBytes  = 16 << 20
-	slackInodes = 16
-	// maxXattrStep bounds what is released for an attribute that may never fit.
-	maxXattrStep = 1 << 20
+	// A file system may refuse a call while it reports up to slackBytes as free, but rarely more than usualSlack.
+	slackBytes = 16 << 20
+	usualSlack = 1 << 20
+	// The attempts are limited, because another program may take all that is released, and an attribute may never fit.
+	maxAttempts      = 16
+	maxXattrAttempts = 7
 )
 
-// unmet reports whether the result of a call is a reason to release step bytes.
-func (n demand) unmet(err error, step int64) bool {
+// unmet reports whether the result of an attempt is a reason for another.
+func (n demand) unmet(err error, attempt int) bool {
 	if n.xattr && errors.Is(err, host.ErrXattrSize) {
-		return step <= maxXattrStep
+		return attempt <= maxXattrAttempts
 	}
-	return errors.Is(err, host.ErrNoSpace)
+	return errors.Is(err, host.ErrNoSpace) && attempt <= maxAttempts
 }
 
-// exceeds reports whether the device is so full that this can be why the call has failed.
-func (n demand) exceeds(st host.StatFS) bool {
-	return !available(st).covers(amount{n.bytes + slackBytes, min(slackInodes, clamp(st.Files))})
+// lacksInode reports whether the call needs an inode, and none is free. tmpfs charges attributes to its inodes.
+func (n demand) lacksInode(st host.StatFS) bool {
+	needed := n.name || n.xattr && st.Avail >= firstStep
+	return needed && lacksInodes(st)
 }
 
-// relevant hides the inodes from a call that needs none. tmpfs charges attributes to its inodes.
-func (n demand) relevant(st host.StatFS) host.StatFS {
-	if !n.name && (!n.xattr || st.Avail < firstStep) {
-		st.Files = 0
+// lacksBytes reports whether too few free bytes can be why the call has failed.
+func (n demand) lacksBytes(st host.StatFS) bool {
+	if n.lacksInode(st) {
+		return st.Avail < usualSlack
 	}
-	return st
+	return clamp(st.Avail) < n.bytes+slackBytes
 }

@@ -157,7 +157,13 @@ func (b *FS) Rename(oldName, newName string) error {
 }
 
 // Remove implements host.FS.
-func (b *FS) Remove(name string) error { return deviceOf(b, name).freed(b.FS.Remove(name)) }
+func (b *FS) Remove(name string) error {
+	d, err := deviceOf(b, name), b.FS.Remove(name)
+	if d != nil && err == nil && d.settled.Load() == nil {
+		d.awaitInode()
+	}
+	return d.freed(err)
+}
 
 // RemoveAll implements host.FS.
 func (b *FS) RemoveAll(name string) error { return deviceOf(b, name).freed(b.FS.RemoveAll(name)) }
