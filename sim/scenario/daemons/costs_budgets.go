@@ -184,6 +184,6 @@ beside: 5 times 8 objects of 100 KiB at the same instant
   account-server              32       0           13888      5     45      0      0       0    259              63380         0     32
   client                       0      33         4127655      0      0      0      0       0      0                  0         0      0
   container-server       120-128       0           23216     38     40    113      9  10-119   1099              74332     54091    128
-  object-server          120-120      60           68742    482    472    960    399  10-330   1409               2992  12534313    120
+  object-server          120-120      60           68742    482    472    960    399  10-418   1409               2992  12534313    120
   proxy-server                72      56        12617153      0      0      0      0       0      5                  0         0     72
 `
