@@ -69,10 +69,11 @@ func (e *StatusError) Error() string {
 func (s *Store) request(method string, p swift.Path) *web.Request {
 	r := s.NewRequest(method, p)
 	r.Header.Set(swift.BackendAllowReservedNames, "true")
-	if p.Account == Account && !s.opening { // aborting an upload and collecting its parts must work on full devices
+	reads := method == http.MethodGet || method == http.MethodHead
+	if p.Account == Account && !s.opening && !reads { // aborting an upload and collecting its parts must work on full devices
 		swift.UseReserve(r.Header, swift.WholeReserve)
 	}
-	if method == http.MethodGet || method == http.MethodHead {
+	if reads {
 		info.RequireMajority(r)
 		if _, _, inUpload := Parse(p); p.IsObject() && !inUpload {
 			// An expired object can be recovered until the object-expirer deletes it.
