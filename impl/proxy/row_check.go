@@ -104,6 +104,7 @@ func (c *call) checkContainer(t target, resp *web.Response) *web.Response {
 		return errResp
 	}
 	state, status := m.containerState(t), http.StatusServiceUnavailable
+	state.dropped = state.dropped && !t.policy.Strong // ensureRow sends the row again
 	switch row.fate(state) {
 	case putStands:
 		return resp
