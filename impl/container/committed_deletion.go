@@ -6,6 +6,7 @@ import (
 
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -20,7 +21,7 @@ func (s *Server) applyDeletion(ctx context.Context, req *web.Request, c writeReq
 			return err
 		}
 		proof := broker.Metadata{}
-		proof.Set(merge.CommittedDeletionSysmeta, c.at.Internal(), c.at.WithOffset(c.at.Offset()+1))
+		proof.Set(merge.CommittedDeletionSysmeta, c.at.Internal(), c.at.WithOffset(c.at.Offset()+swift.MaxTicks)) // after any saved value
 		if err := x.Tx().MergeMetadata(proof, nil); err != nil {
 			return err
 		}

@@ -317,9 +317,9 @@ func deleteContainer(c *call) *web.Response {
 		return errResp
 	}
 	existed := merge.Exists(heads(r.responses), r.poll.Majority()) == merge.Present
-	if existed && r.isStrong(r.responses) && c.req.Header[merge.UnlessStrong] != nil {
+	if status := r.statusWithoutRecord(existed); status != 0 {
 		r.release()
-		return web.NewResponse(http.StatusServiceUnavailable)
+		return web.NewResponse(status)
 	}
 	// writeContainer spreads the settings of a strong policy. The Swift API stays available if they cannot be spread.
 	if existed && !r.isStrong(r.responses) && !r.spreadSettings() && c.req.Meta.StrictContainers {

@@ -32,3 +32,14 @@ func (c *call) endReservation() *web.Response {
 	}
 	return web.NewResponse(http.StatusNoContent)
 }
+
+// statusWithoutRecord returns the status of a DELETE with merge.UnlessStrong that must write nothing, or 0.
+func (r *reservation) statusWithoutRecord(exists bool) int {
+	switch {
+	case r.req.Header[merge.UnlessStrong] == nil, !r.wasStrong(r.responses), exists && !r.isStrong(r.responses):
+		return 0
+	case merge.Exists(heads(r.responses), r.poll.Majority()) == merge.Absent && r.confirm():
+		return http.StatusNotFound
+	}
+	return http.StatusServiceUnavailable
+}

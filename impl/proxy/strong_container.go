@@ -222,6 +222,9 @@ func (c *call) orderContainer(write http.Header) (o containerOrder, errResp *web
 	if !c.isStrong(m.responses) && !(m.strong() && creates) && m.poll.HasMajority(m.responses) {
 		return o, nil
 	}
+	if c.req.Header[merge.UnlessStrong] != nil && c.isStrong(m.responses) {
+		return o, web.NewResponse(http.StatusServiceUnavailable)
+	}
 	newest := quorum.Newest(fanout.Votes(m.responses))
 	c.voters = nil
 	for _, a := range m.responses {

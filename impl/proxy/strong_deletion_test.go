@@ -141,6 +141,17 @@ func TestProxyDiesAtEachStepOfBucketDeletion(t *testing.T) {
 	})
 }
 
+// The proxy app alone ignores the fence, as a proxy of an earlier release does.
+func TestUnfencedUploadAfterInterruptedDeletion(t *testing.T) {
+	t.Parallel()
+	atEachStep(t, func(a *aio, other versioningProxy, bucket string, step int) bool {
+		deleted := a.versioningProxy(t, func() bool { step--; return step > 0 })("DELETE", bucket, "")
+		uploaded := a.do(t, "PUT", bucket+"/o", strings.NewReader("x")).status
+		checkOutcome(t, other, bucket, uploaded, deleted)
+		return step <= 0
+	})
+}
+
 func TestDeletionBetweenObjectAndRow(t *testing.T) {
 	t.Run("the servers have forgotten the deletion", func(t *testing.T) {
 		testLateRow(t, func(row *web.Request) *web.Response { row.Header.Del(merge.RequireContainer); return nil })
@@ -173,8 +184,11 @@ func TestRowsInDeletedBucket(t *testing.T) {
 	for after, want := range map[time.Duration]int{-time.Hour: 404, time.Second: 404, 2 * time.Minute: 204} {
 		a := strongScheme.start(t)
 		do, rs := a.versioningProxy(t, nil), a.replicas(t, "/c")
-		require.Equal(t, 201, do("PUT", "/c", "", owner, "alice", "X-Versions-Enabled", "true"))
-		require.Equal(t, 204, do("DELETE", "/c", ""))
+		for range 2 {
+			require.Equal(t, 201, do("PUT", "/c", "", owner, "alice", "X-Versions-Enabled", "true"))
+			require.Equal(t, 204, do("DELETE", "/c", ""))
+		}
+		require.Equal(t, 404, do("DELETE", "/c", ""))
 		for _, r := range rs[:3] {
 			r.write(t, "PUT", "/late", 0, "X-Timestamp", swift.TimestampOf(time.Now().Add(after)).Internal())
 		}

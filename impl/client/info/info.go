@@ -62,6 +62,14 @@ type ContainerInfo struct {
 // OK reports whether the container exists.
 func (c *ContainerInfo) OK() bool { return c.Status/100 == 2 }
 
+// LastDeletion returns DeleteTimestamp, or zero if that deletion has been canceled.
+func (c *ContainerInfo) LastDeletion() swift.Timestamp {
+	if c.PutTimestamp.Ticks() == c.DeleteTimestamp.Ticks() {
+		return swift.Timestamp{}
+	}
+	return c.DeleteTimestamp
+}
+
 // CORS holds a container's CORS settings.
 type CORS struct{ AllowOrigin, ExposeHeaders, MaxAge string }
 

@@ -122,3 +122,12 @@ func TestUploadWithoutGenerationStaysOpen(t *testing.T) {
 	require.Contains(t, w.ok("GET", "/bucket?uploads", "").Body, id)
 	w.ok("POST", "/bucket/key?uploadId="+id, list)
 }
+
+func TestUploadSurvivesCanceledDeletion(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.makeStrong(t)
+	list, id := w.uploadParts("/bucket/key", nil, "part")
+	w.Set("bucket", swift.BackendDeleteTimestamp, "0000000002.00000", swift.BackendPutTimestamp, "0000000002.00000_0000000000000001")
+	w.collect()
+	w.ok("POST", "/bucket/key?uploadId="+id, list)
+}

@@ -237,7 +237,7 @@ func (h *multipartHandler) listMultipartUploads() (*web.Response, error) {
 		Prefix: quote(prefix, urlEncode), MaxUploads: limit, EncodingType: c.query.Get("encoding-type"),
 	}
 	entries, err := h.uploads.list(multipart.UploadQuery{
-		Prefix: prefix, Delimiter: delimiter, KeyMarker: keyMarker, IDMarker: idMarker, Limit: int(limit) + 1, Deleted: bucket.DeleteTimestamp,
+		Prefix: prefix, Delimiter: delimiter, KeyMarker: keyMarker, IDMarker: idMarker, Limit: int(limit) + 1, Deleted: bucket.LastDeletion(),
 	})
 	if err != nil {
 		return nil, err

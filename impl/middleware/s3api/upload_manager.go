@@ -133,7 +133,7 @@ func (m *uploadManager) lookUpUpload() (*upload, error) {
 	}
 	if u.record, err = c.loadRecord(u.Upload); err != nil {
 		return nil, err
-	} else if u.record.Generation.EndedBy(bucket.DeleteTimestamp) {
+	} else if u.record.Generation.EndedBy(bucket.LastDeletion()) {
 		return nil, u.noSuchUpload()
 	}
 	containers := m.partContainers()

@@ -6,6 +6,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/swift"
+	"apus/impl/web"
 )
 
 // Generation binds an upload to the strongly consistent bucket in which it began. It is a timestamp that precedes the
@@ -31,8 +32,7 @@ func (g Generation) EndedBy(deletion swift.Timestamp) bool {
 
 // EndedIn is like EndedBy, given the response header of the bucket, which need not exist.
 func (g Generation) EndedIn(bucket http.Header) bool {
-	deletion, _ := swift.ParseTimestamp(bucket.Get(swift.BackendDeleteTimestamp)) // zero if there has been none
-	return g.EndedBy(deletion)
+	return g.EndedBy(info.ContainerOf(&web.Response{Header: bucket}).LastDeletion())
 }
 
 // Generation returns the generation in the row of a marker.

@@ -67,7 +67,10 @@
 // acknowledged, and the next request to the container deletes them.
 //
 // Proxies of earlier releases ignore the fence. For their sake a deletion reserves the container (package merge)
-// from its listing on, and a remnant is restored if it has an object that is dated more than a minute after the deletion.
+// from its listing on, and a remnant is restored if it has an object that is dated more than a minute after the deletion, or at any time after
+// one that was interrupted.
+//
+// A sharded remnant gets 503 until its shards have reported that they are empty.
 //
 // Objects do not name their bucket's generation. An upload that has failed, and whose row no listing has shown, can thus appear in the next bucket of the name.
 //

@@ -46,7 +46,7 @@ func (f fence) deleteBucket(ctx context.Context, req *web.Request, path swift.Pa
 		}
 		return w.unfence(ctx, info.Container(ctx, f.next, req, path.Account, path.Container))
 	})
-	if err == nil && w.revived {
+	if err == nil && w.revived && outcome.status == http.StatusNoContent {
 		err = errors.New("the bucket has objects that are newer than its deletion")
 	}
 	if err != nil {
@@ -177,9 +177,16 @@ func (w *bucketWriter) deletedBy(e decision.Effect) swift.Path {
 // applyDeletion applies an effect that deletes a container. It is never void, because some replica may have it.
 func (w *bucketWriter) applyDeletion(ctx context.Context, e decision.Effect) error {
 	p := w.deletedBy(e)
+	if !slices.ContainsFunc(w.reserved, e.Equal) {
+		before, err := w.refresh(ctx, p)
+		if err != nil {
+			return err
+		}
+		w.unreserved = before.OK() && before.DeleteTimestamp.Before(e.At)
+	}
 	failure := w.sendDeletion(ctx, p, e)
 	if failure == nil {
-		w.reserved = slices.DeleteFunc(slices.Clone(w.reserved), func(own decision.Effect) bool { return own.Action == e.Action && own.At == e.At })
+		w.reserved = slices.DeleteFunc(slices.Clone(w.reserved), e.Equal)
 	}
 	now, err := w.sweep(ctx, p) // which spreads the deletion if only one replica has it
 	if err != nil {
@@ -214,8 +221,13 @@ func (w *bucketWriter) sweep(ctx context.Context, p swift.Path) (*info.Container
 	return nil, fmt.Errorf("the deleted container %q still counts objects", p)
 }
 
-// maxOverlap is how long after a deletion a write that has overlapped it may be dated. A later row suggests a proxy that ignores the fence.
-const maxOverlap = time.Minute
+// maxOverlap returns how long after a deletion a write that has overlapped it may be dated. A later row suggests a proxy that ignores the fence.
+func (w *bucketWriter) maxOverlap() time.Duration {
+	if w.unreserved {
+		return 0
+	}
+	return time.Minute
+}
 
 // emptyRemnant deletes the objects that a remnant lists.
 func (w *bucketWriter) emptyRemnant(ctx context.Context, p swift.Path, remnant *info.ContainerInfo) error {
@@ -230,7 +242,7 @@ func (w *bucketWriter) emptyRemnant(ctx context.Context, p swift.Path, remnant *
 	}
 	written := make([]time.Time, len(rows))
 	for i, row := range rows {
-		if written[i], err = time.Parse("2006-01-02T15:04:05", row.text("last_modified")); err != nil || written[i].Sub(deleted.Time()) > maxOverlap {
+		if written[i], err = time.Parse("2006-01-02T15:04:05", row.text("last_modified")); err != nil || written[i].Sub(deleted.Time()) > w.maxOverlap() {
 			return w.revive(ctx, p, remnant)
 		}
 	}
@@ -256,15 +268,26 @@ func (w *bucketWriter) erase(ctx context.Context, object swift.Path, policy int,
 // revive gives up the deletion of a container whose objects may have been acknowledged, and restores its settings.
 func (w *bucketWriter) revive(ctx context.Context, p swift.Path, remnant *info.ContainerInfo) error {
 	w.req.Meta.Log.Warn("restoring a deleted bucket, because it has newer objects", "path", p.String(), "txn", w.req.Meta.TxnID)
-	if remnant.VersionsContainer() != "" {
-		if _, errResp := w.createVersionsContainer(ctx, w.req, remnant, "v1", w.versionsPath()); errResp != nil {
-			errResp.Discard()
-			return &record.StatusError{Method: http.MethodPut, Path: w.hidden, Status: errResp.Status}
-		}
+	if err := w.restoreVersionsContainer(ctx, remnant); err != nil {
+		return err
 	}
 	cancel := w.mover.Request(w.req, http.MethodPost, "v1", p)
 	cancel.Header.Set(merge.CancelDeletion, "true")
 	return w.send(ctx, cancel, http.StatusNotFound)
+}
+
+// restoreVersionsContainer creates the versions container that a bucket refers to, if that is missing.
+func (w *bucketWriter) restoreVersionsContainer(ctx context.Context, bucket *info.ContainerInfo) error {
+	if bucket.VersionsContainer() == "" {
+		return nil
+	} else if versions, err := w.sweep(ctx, w.versionsPath()); err != nil || versions.OK() {
+		return err
+	}
+	if _, errResp := w.createVersionsContainer(ctx, w.req, bucket, "v1", w.versionsPath()); errResp != nil {
+		errResp.Discard()
+		return &record.StatusError{Method: http.MethodPut, Path: w.hidden, Status: errResp.Status}
+	}
+	return nil
 }
 
 // send returns an error unless a request succeeds or gets one of the harmless statuses.

@@ -100,7 +100,7 @@ func (f fence) guardSettings(ctx context.Context, req *web.Request, bucket swift
 	w, now := f.bucketWriter(req, bucket), info.Latest(ctx, f.next, req, bucket)
 	state := stateOfBucket(now)
 	adoptsVersions := !now.DeleteTimestamp.IsZero() && (state == bucketMissing || req.Header[enabledHeader] != nil)
-	if state == bucketUnknown {
+	if state == bucketUnknown && req.Method == http.MethodPost { // a PUT outranks an earlier deletion, and may have to create the account
 		return web.NewResponse(http.StatusServiceUnavailable)
 	} else if !f.policies.IsStrong(now.PolicyIndex) || !state.unsettled() && !adoptsVersions {
 		return f.inner.Serve(ctx, req)
@@ -257,6 +257,9 @@ func (w *bucketWriter) settle(ctx context.Context, seen *info.ContainerInfo) (*i
 		last = now
 		return w.unfence(ctx, now)
 	})
+	if err == nil && stateOfBucket(last) == bucketFenced { // an earlier release may have dropped a deletion halfway
+		err = w.restoreVersionsContainer(ctx, last)
+	}
 	return last, err
 }
 

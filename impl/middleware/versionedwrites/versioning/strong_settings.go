@@ -152,6 +152,8 @@ type bucketWriter struct {
 	last *reply // to the last effect
 	// reserved holds the deletions for which the request has reserved a container.
 	reserved []decision.Effect
+	// unreserved reports that the request is the first to apply the deletion of another, whose reservation may have expired.
+	unreserved bool
 	// revived reports that the last deletion has been given up after its commit.
 	revived bool
 }
