@@ -12,7 +12,6 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/policy"
-	"apus/impl/storage/ballast"
 	"apus/impl/tools/layout"
 )
 
@@ -100,8 +99,6 @@ func (c *Config) layout() *layout.Cluster {
 	}
 	if c.Dir == "" { // no other program can fill the memory; see memoryReserve
 		l.SetBallast(0)
-	} else if c.Nodes == 1 && c.Consistency != Strong { // packing tombstones needs it
-		l.SetBallast(ballast.DefaultLimit >> 20)
 	}
 	return l
 }

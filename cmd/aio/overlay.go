@@ -13,10 +13,12 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/config"
 	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/host/memory"
 	"apus/impl/host/real"
+	"apus/impl/storage/ballast"
 	"apus/impl/tools/layout"
 )
 
@@ -30,9 +32,28 @@ const certificateFile = "aio-proxy.pem"
 // open. The default assumes a machine for each server, and SQLite's memory is outside the heap.
 const idleDatabases = 8
 
+// missingDefaults returns the options that a daemon of a single node needs, and that the files in its directory do not set.
+func (c *Config) missingDefaults(kind daemon.Kind) map[string]string {
+	options := map[string]string{}
+	if c.Dir == "" || c.Nodes != 1 || !kind.HasDevices() {
+		return options
+	}
+	file, err := config.Load(disk(), c.etc(nodeName(0)+"/"+string(kind.Server())+".conf"))
+	if err != nil { // the daemon reports it
+		return options
+	}
+	if file.Section("app:"+string(kind.Server())).String("ballast_mb", "") == "" { // packing tombstones needs it in any policy
+		options["ballast_mb"] = strconv.Itoa(ballast.DefaultLimit >> 20)
+	}
+	if kind == daemon.ObjectUpdater && file.Section(string(kind)).String("interval", "") == "" { // no other replica has the rows
+		options["interval"] = "15"
+	}
+	return options
+}
+
 // overrides returns the options that replace those in a daemon's own section.
 func (c *Config) overrides(kind daemon.Kind) map[string]string {
-	options := map[string]string{}
+	options := c.missingDefaults(kind)
 	if c.Faults != "" {
 		maps.Copy(options, faultOverrides(kind, c.Nodes))
 	}

@@ -16,9 +16,8 @@ func withBallast(fsys host.FS, kind Kind, sw *config.Swift, own *config.Section)
 	if sw.Policies.HasStrong() {
 		megabytes = ballast.DefaultLimit >> 20
 	}
-	server := own
 	if !kind.IsServer() { // all must agree on the size
-		server = own.Sibling("app:" + string(kind.Server()))
+		megabytes = own.Sibling("app:"+string(kind.Server())).Int("ballast_mb", megabytes, 0, 4096)
 	}
-	return ballast.Wrap(fsys, devices.ReadRoot(own), server.Int("ballast_mb", megabytes, 0, 4096)<<20)
+	return ballast.Wrap(fsys, devices.ReadConfig(own), own.Int("ballast_mb", megabytes, 0, 4096)<<20)
 }

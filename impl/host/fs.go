@@ -2,6 +2,7 @@ package host
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 )
@@ -22,6 +23,9 @@ var (
 	ErrUnsupported = errors.New("operation not supported by the file system")
 	ErrCrossDevice = errors.New("link or rename across file systems") // EXDEV
 )
+
+// ErrQuota is the ErrNoSpace of a quota (EDQUOT), which StatFS need not show.
+var ErrQuota = fmt.Errorf("disk quota exceeded: %w", ErrNoSpace)
 
 // Flags of OpenFile; exactly one of ReadOnly, ReadWrite.
 const (

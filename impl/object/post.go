@@ -195,7 +195,7 @@ func (c *call) delete(ctx context.Context) *web.Response {
 		status = http.StatusNoContent
 	}
 	if old.time.IsZero() && ballast.Enabled(c.s.host.FS) { // the tombstone replaces nothing
-		c.obj.Priority = ballast.Freeing
+		c.obj.Priority = max(c.obj.Priority, ballast.Freeing)
 		if err := c.obj.Admit(0); err != nil {
 			return c.errorResponse(err)
 		}

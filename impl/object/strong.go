@@ -264,7 +264,10 @@ func (c *call) export(context.Context) *web.Response {
 
 func (c *call) importState(ctx context.Context) *web.Response {
 	apply := func(ctx context.Context, req *web.Request) *web.Response {
-		swift.UseReserve(req.Header, swift.WholeReserve) // a read is waiting, perhaps that of a deletion
+		swift.UseReserve(req.Header, swift.HalfReserve)                           // a read is waiting
+		if req.ContentLength == 0 || c.obj.Path.Account == swift.RecordsAccount { // deleting a version reads links and records
+			swift.UseReserve(req.Header, swift.CommittedReserve)
+		}
 		return c.s.Serve(ctx, req)
 	}
 	r := &ssync.Receiver{Device: c.dev, Policy: c.policy, Partition: c.part, NextPartPower: c.nextPower, Apply: apply}

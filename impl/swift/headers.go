@@ -190,6 +190,8 @@ func SetPolicyIndex(h http.Header, index int) {
 const (
 	WholeReserve = "true"
 	HalfReserve  = "half"
+	// CommittedReserve is for a small step after a commit, which is attempted however little is left.
+	CommittedReserve = "committed"
 )
 
 // UseReserve sets BackendUseReserve, unless part is empty.

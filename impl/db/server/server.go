@@ -181,7 +181,7 @@ func (b *Base) CheckSpace(device string, p ballast.Priority) *web.Response {
 // checkSpaceFor is like CheckSpace, for a request that will store size bytes. A deletion writes
 // to the databases after an object server has admitted it, so it is not checked again.
 func (b *Base) checkSpaceFor(device string, p ballast.Priority, size int64) *web.Response {
-	if errResp := b.CheckDevice(device); errResp != nil || p == ballast.Freeing {
+	if errResp := b.CheckDevice(device); errResp != nil || p >= ballast.Freeing {
 		return errResp
 	}
 	switch err := ballast.Admit(b.Host.FS, b.devices.Dir(device), b.devices.Reserve, p, size); {

@@ -17,7 +17,7 @@ import (
 // through; io/fs recognizes its own.
 var hostErrors = map[unix.Errno]error{
 	unix.ENOSPC:     host.ErrNoSpace,
-	unix.EDQUOT:     host.ErrNoSpace,
+	unix.EDQUOT:     host.ErrQuota,
 	unix.EIO:        host.ErrIO,
 	unix.EROFS:      host.ErrReadOnly,
 	unix.ENOTDIR:    host.ErrNotDir,

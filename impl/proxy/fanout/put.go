@@ -227,6 +227,7 @@ func (u *Uploads) feed(in io.Reader) error {
 	defer c.Release()
 	n, err := in.Read(perturb.Choose(perturb.PutShortRead, c.Space(), c.Space()[:1]))
 	if c.SetLen(n); n > 0 {
+		u.fed += int64(n)
 		u.Feed(func(*Upload) *backend.Chunk { return c })
 	}
 	return err

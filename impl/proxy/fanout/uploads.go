@@ -37,6 +37,7 @@ type Uploads struct {
 	entity    string // "/a/c/o"
 	txn       string
 	length    int64
+	fed       int64           // bytes of a replicated body that have been queued for the nodes
 	ctx       context.Context // of the client request
 	shared    context.Context // of the backend requests
 	keep      func()
@@ -300,12 +301,14 @@ func (u *Uploads) drop(l *Upload, err error) {
 // Close ends the remaining uploads. If letFinish is set, nodes that have everything they need
 // to store the object may finish in the background.
 func (u *Uploads) Close(letFinish bool) {
+	if letFinish || u.fed == u.length { // a node that has the declared length may commit before it is aborted
+		for _, l := range u.live {
+			l.Node.noteOutcome(http.MethodPut, nil)
+		}
+	}
 	if !letFinish {
 		abortAll(u.live)
 		u.live = nil
-	}
-	for _, l := range u.live {
-		l.Node.noteOutcome(http.MethodPut, nil)
 	}
 	u.keep()
 	if len(u.live) == 0 && !u.hasLosers {

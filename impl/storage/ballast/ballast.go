@@ -3,7 +3,7 @@
 // Deleting takes space before it frees any: for tombstones, rows, journals and the records of versioned keys.
 // fallocate_reserve keeps uploads from taking that space, but not other programs. So each device holds a ballast:
 //
-//	<device>/ballast/bytes    a file of zeros
+//	<device>/ballast/bytes    a file whose content means nothing
 //	<device>/ballast/<n>      empty files, for their inodes, numbered from 0
 //
 // Three rules govern it:
@@ -19,12 +19,16 @@ package ballast
 import (
 	"errors"
 	"io/fs"
+	"math/rand/v2"
+	"path"
 	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/storage/devices"
 )
 
 // Dir is the name of the ballast's directory on a device.
@@ -45,11 +49,14 @@ const (
 // device is the ballast of one device.
 type device struct {
 	fs    host.FS
+	cfg   devices.Config
 	dir   string // of the ballast
 	limit int64
 	turn  chan struct{} // held with the file's lock, so that only one goroutine polls that
 	// settled runs since the process last found nothing to refill. It is nil while the ballast is short.
 	settled atomic.Pointer[host.Stopwatch]
+	// overQuota is set while a quota, which StatFS does not show, keeps the ballast short.
+	overQuota atomic.Bool
 }
 
 func (d *device) bytesFile() string        { return d.dir + "/bytes" }
@@ -63,6 +70,7 @@ func (d *device) isSettled() bool {
 func (d *device) setSettled() {
 	now := host.StartStopwatch()
 	d.settled.Store(&now)
+	d.overQuota.Store(false)
 }
 
 // inodes returns the numbers of the empty files in ascending order.
@@ -89,9 +97,12 @@ func (d *device) measure(want amount) (held amount) {
 	return amount{info.Size(), int64(len(d.inodes()))}
 }
 
-// create makes an empty ballast if there is none. The caller has checked that the device is mounted.
+// create makes an empty ballast if there is none.
 func (d *device) create() {
 	if _, err := d.fs.Stat(d.bytesFile()); !errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	if d.cfg.Present(d.fs, path.Base(path.Dir(d.dir))) != nil { // it has been unmounted during a request
 		return
 	}
 	_ = d.fs.Mkdir(d.dir, 0o755) // it may exist
@@ -144,6 +155,7 @@ func (d *device) refillLocked(bytes host.File) {
 	}
 	if errors.Is(err, host.ErrNoSpace) {
 		d.settled.Store(nil)
+		d.overQuota.Store(errors.Is(err, host.ErrQuota))
 	} else { // freed space does not help with any other error
 		d.setSettled()
 	}
@@ -168,7 +180,12 @@ func (d *device) takeInodes(want amount, st host.StatFS) error {
 	return nil
 }
 
-var zeros [256 << 10]byte
+// padding returns bytes that a file system cannot compress.
+var padding = sync.OnceValue(func() []byte {
+	b := make([]byte, 256<<10)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
+	return b
+})
 
 // grow brings a file as close to a size as there is space, and leaves no holes.
 func grow(f host.File, size int64, st host.StatFS) error {
@@ -180,8 +197,8 @@ func grow(f host.File, size int64, st host.StatFS) error {
 	if info.Size() == 0 && available(st).bytes >= size && f.Preallocate(size) == nil {
 		return f.Truncate(size)
 	}
-	for at := info.Size(); at < size && err == nil; at += int64(len(zeros)) {
-		_, err = f.WriteAt(zeros[:min(size-at, int64(len(zeros)))], at)
+	for at := info.Size(); at < size && err == nil; at += int64(len(padding())) {
+		_, err = f.WriteAt(padding()[:min(size-at, int64(len(padding())))], at)
 	}
 	return err
 }
@@ -234,6 +251,9 @@ func (d *device) draw(need demand, failure error, call func() error) error {
 			st, err := d.fs.StatFS(d.dir)
 			if err != nil {
 				return
+			}
+			if errors.Is(failure, host.ErrQuota) { // either may have run out
+				st.Avail, st.FilesFree = 0, 0
 			}
 			gotInode := need.lacksInode(st) && d.releaseInode()
 			if need.lacksBytes(st) && shrink(bytes, step) {

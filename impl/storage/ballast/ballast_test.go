@@ -16,7 +16,7 @@ import (
 )
 
 func TestAdmits(t *testing.T) {
-	const mib, none = 1 << 20, Freeing + 1
+	const mib, none = 1 << 20, Committed + 1
 	whole := amount{64 * mib, 1024}
 	for name, c := range map[string]struct {
 		free, want, held amount
@@ -28,10 +28,11 @@ func TestAdmits(t *testing.T) {
 		"one percent of inodes":     {amount{900 * mib, 1000}, whole, whole, 1, Metadata},
 		"not yet refilled":          {amount{40 * mib, 90000}, whole, amount{}, 1, Metadata},
 		"filled by another program": {amount{}, whole, whole, 1, Metadata},
-		"half of the bytes":         {amount{}, whole, amount{32 * mib, 1024}, 1, Freeing},
+		"half of the bytes":         {amount{}, whole, amount{8 * mib, 1024}, 1, Freeing},
 		"half of the inodes":        {amount{}, whole, amount{64 * mib, 511}, 1, Freeing},
-		"large copy":                {amount{}, whole, whole, 33 * mib, none},
-		"the last eighth":           {amount{}, whole, amount{64 * mib, 127}, 1, none},
+		"full before the upgrade":   {amount{0, 90000}, whole, amount{10 * mib, 1024}, 1, Metadata},
+		"large copy":                {amount{}, whole, whole, 57 * mib, none},
+		"the last eighth":           {amount{}, whole, amount{64 * mib, 127}, 1, Committed},
 		"no ballast, as in Swift":   {amount{900 * mib, 0}, amount{}, amount{}, 1, Upload},
 		"no ballast, half":          {amount{4 * mib, 0}, amount{}, amount{}, 1, Freeing},
 	} {
@@ -60,7 +61,7 @@ func newDevice(t *testing.T, cfg disk.Config) (d *disk.Disk, one, other host.FS)
 	m := disk.NewMachine(clock{})
 	d = disk.New("sda", rand.New(rand.NewPCG(1, 1)), cfg)
 	m.Mount("/", d)
-	one, other = Wrap(m.Process("one"), "/", complete.bytes), Wrap(m.Process("other"), "/", complete.bytes)
+	one, other = Wrap(m.Process("one"), devices.Config{Root: "/"}, complete.bytes), Wrap(m.Process("other"), devices.Config{Root: "/"}, complete.bytes)
 	require.NoError(t, one.Mkdir("/sda", 0o755))
 	Take(one, "/sda")
 	require.Equal(t, complete, heldOn(one))
@@ -112,4 +113,21 @@ func TestRefillAfterAnyFailure(t *testing.T) {
 			require.Equal(t, complete, heldOn(one), "operation %d", i)
 		})
 	}
+}
+
+func TestNoBallastOnMountPoint(t *testing.T) {
+	_, one, _ := newDevice(t, disk.Config{})
+	require.NoError(t, one.Mkdir("/sdb", 0o755))
+	Take(Wrap(Without(one), devices.Config{Root: "/", MountCheck: true}, complete.bytes), "/sdb")
+	require.NoError(t, one.Remove("/sdb"), "it must be empty")
+}
+
+func TestQuotaReleasesBallastAndStopsUploads(t *testing.T) {
+	d, one, _ := newDevice(t, disk.Config{})
+	d.SetRule("quota", disk.Rule{Ops: disk.OpWrite | disk.OpPreallocate, Err: host.ErrQuota})
+	require.ErrorIs(t, write(one, 1), host.ErrNoSpace)
+	require.Less(t, heldOn(one).bytes, complete.bytes)
+	require.ErrorIs(t, Admit(one, "/sda", devices.Reserve{}, Upload, 1), ErrFull)
+	d.ClearRule("quota")
+	require.NoError(t, Admit(one, "/sda", devices.Reserve{}, Upload, 1))
 }

@@ -44,9 +44,10 @@ type Priority int
 
 // The priorities, from the lowest.
 const (
-	Upload   Priority = iota // leaves fallocate_reserve and the entire ballast
-	Metadata                 // a small addition, such as a delete marker; leaves half of the ballast
-	Freeing                  // a step of a deletion, or one after a commit; leaves an eighth
+	Upload    Priority = iota // leaves fallocate_reserve and the entire ballast
+	Metadata                  // a small addition, such as a delete marker; leaves half of the ballast
+	Freeing                   // a step of a deletion; leaves an eighth
+	Committed                 // a step after a commit, whose refusal would block its key
 )
 
 // PriorityOf returns the priority of a backend request.
@@ -54,6 +55,8 @@ func PriorityOf(h http.Header) Priority {
 	switch {
 	case h.Get(swift.BackendUseReserve) == swift.HalfReserve:
 		return Metadata
+	case h.Get(swift.BackendUseReserve) == swift.CommittedReserve:
+		return Committed
 	case h[swift.BackendUseReserve] != nil:
 		return Freeing
 	}
@@ -91,6 +94,11 @@ func (s state) admits(p Priority, size int64) bool {
 	if size > maxFreeingSize {
 		p = Metadata
 	}
+	if p == Committed {
+		return true
+	}
+	// A small device that was full before it got a ballast has only the 1% of fallocate_reserve to share.
+	whole.bytes = min(whole.bytes, clamp(s.Total)/64)
 	share := [...]int64{Metadata: 2, Freeing: 8}[p]
 	return left.covers(amount{whole.bytes / share, whole.inodes / share})
 }

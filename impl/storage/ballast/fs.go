@@ -16,16 +16,17 @@ import (
 type FS struct {
 	host.FS
 	root    string // of the devices, with a final slash
+	cfg     devices.Config
 	limit   int64
 	devices sync.Map // *device by name
 }
 
-// Wrap returns a file system in which each device below root has a ballast of up to limit bytes. It does no I/O.
-func Wrap(fsys host.FS, root string, limit int64) host.FS {
+// Wrap returns a file system in which each device has a ballast of up to limit bytes. It does no I/O.
+func Wrap(fsys host.FS, cfg devices.Config, limit int64) host.FS {
 	if limit == 0 {
 		return fsys
 	}
-	return &FS{FS: fsys, root: strings.TrimSuffix(path.Clean(root), "/") + "/", limit: limit}
+	return &FS{FS: fsys, root: strings.TrimSuffix(path.Clean(cfg.Root), "/") + "/", cfg: cfg, limit: limit}
 }
 
 // Without undoes Wrap, for writes that are optional.
@@ -59,7 +60,7 @@ func deviceOf(fsys host.FS, name string) *device {
 	name, _, _ = strings.Cut(name[len(b.root):], "/")
 	d, known := b.devices.Load(name)
 	if !known {
-		d, _ = b.devices.LoadOrStore(name, &device{fs: b.FS, dir: path.Join(b.root, name, Dir), limit: b.limit, turn: make(chan struct{}, 1)})
+		d, _ = b.devices.LoadOrStore(name, &device{fs: b.FS, cfg: b.cfg, dir: path.Join(b.root, name, Dir), limit: b.limit, turn: make(chan struct{}, 1)})
 	}
 	return d.(*device)
 }
@@ -80,6 +81,9 @@ func Admit(fsys host.FS, dir string, reserve devices.Reserve, p Priority, size i
 	d := deviceOf(fsys, dir)
 	if d != nil && !d.isSettled() {
 		Take(fsys, dir)
+	}
+	if d != nil && p == Upload && d.overQuota.Load() {
+		return ErrFull
 	}
 	st, err := fsys.StatFS(dir)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/storage/ballast"
 	"apus/impl/storage/redolog"
 )
 
@@ -132,8 +133,8 @@ type Slot struct {
 func (d *Device) slotsDir() string { return d.Path + "/" + slotsDir }
 
 // openSlot locks and reads a slot. It returns host.ErrWouldBlock if the slot has a holder.
-func (d *Device) openSlot(number, flags int) (*Slot, error) {
-	f, err := d.fs.OpenFile(path.Join(d.slotsDir(), strconv.Itoa(number)), flags, filePerm)
+func (d *Device) openSlot(fsys host.FS, number, flags int) (*Slot, error) {
+	f, err := fsys.OpenFile(path.Join(d.slotsDir(), strconv.Itoa(number)), flags, filePerm)
 	if err != nil {
 		return nil, err
 	}
@@ -173,13 +174,17 @@ func (d *Device) FillSlot(update []byte) (*Slot, error) {
 	watch := host.StartStopwatch()
 	for from, failures := 0, 0; ; {
 		number, others := d.slots.take(from)
-		s, err := d.fillSlot(number, update)
+		fsys, canWait := d.fs, others > 0 && watch.Elapsed() < slotWait
+		if canWait { // a new slot would keep its part of the ballast for good
+			fsys = ballast.Without(fsys)
+		}
+		s, err := d.fillSlot(fsys, number, update)
 		from = number + 1
 		switch {
 		case err == nil:
 			return s, nil
 		case errors.Is(err, host.ErrWouldBlock):
-		case noRoom(err) && others > 0 && watch.Elapsed() < slotWait:
+		case noRoom(err) && canWait:
 			from = 0
 			time.Sleep(slotPoll)
 		default:
@@ -191,11 +196,11 @@ func (d *Device) FillSlot(update []byte) (*Slot, error) {
 }
 
 // fillSlot fills a slot that the caller has taken from the table. It returns host.ErrWouldBlock if the slot is occupied.
-func (d *Device) fillSlot(number int, update []byte) (*Slot, error) {
-	s, err := d.openSlot(number, host.ReadWrite)
+func (d *Device) fillSlot(fsys host.FS, number int, update []byte) (*Slot, error) {
+	s, err := d.openSlot(d.fs, number, host.ReadWrite)
 	if notExist(err) {
 		if _, err = d.makeDir(d.slotsDir()); err == nil {
-			s, err = d.openSlot(number, host.ReadWrite|host.Create)
+			s, err = d.openSlot(fsys, number, host.ReadWrite|host.Create)
 		}
 	}
 	if err != nil {
@@ -280,7 +285,7 @@ func (d *Device) EachAbandonedSlot(do func(*Slot)) error {
 		if err != nil || !d.slots.hold(int(number)) {
 			continue
 		}
-		switch s, err := d.openSlot(int(number), host.ReadWrite); {
+		switch s, err := d.openSlot(d.fs, int(number), host.ReadWrite); {
 		case err != nil:
 			d.slots.release(int(number), slotAbandoned)
 			failed = err
@@ -320,7 +325,7 @@ func (s *Slot) record() []byte {
 
 // replaySlot restores a slot from the body of its log record, unless the update is known to be finished.
 func (d *Device) replaySlot(record []byte, durably bool) error {
-	s, err := d.openSlot(int(binary.LittleEndian.Uint32(record)), host.ReadWrite)
+	s, err := d.openSlot(d.fs, int(binary.LittleEndian.Uint32(record)), host.ReadWrite)
 	if notExist(err) || errors.Is(err, host.ErrWouldBlock) { // its holder has this update or a later one
 		return nil
 	}

@@ -123,7 +123,7 @@ func (t *Transaction) MayCommit() bool { return t.committed || len(t.unsettled) 
 func (t *Transaction) settle(ctx context.Context, r *record) error {
 	effects, err := t.store.effects(ctx, t.subject, r)
 	if err == nil {
-		_, err = t.swap(ctx, r, t.nextToken(false), swift.WholeReserve, effects)
+		_, err = t.swap(ctx, r, t.nextToken(false), swift.CommittedReserve, effects)
 	}
 	if err == nil {
 		return errConflict

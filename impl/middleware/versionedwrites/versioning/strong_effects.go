@@ -91,7 +91,7 @@ func (s *strongRequest) unlessLost(ctx context.Context, e decision.Effect, err e
 
 // write sends the request of a committed effect.
 func (s *strongRequest) write(ctx context.Context, req *web.Request, at swift.Timestamp) error {
-	swift.UseReserve(req.Header, swift.WholeReserve)
+	swift.UseReserve(req.Header, swift.CommittedReserve)
 	return s.send(ctx, req, at)
 }
 
