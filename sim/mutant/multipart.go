@@ -36,7 +36,7 @@ func multipartBugs() []Mutant {
 		}, {
 			Name: "s3-parts-from-one-replica", Bug: "ListParts omits an acknowledged part that one container replica has missed",
 			Scenario: "races", Property: "conformance", Options: map[string]string{"match": "stale-list-parts"},
-			Edits: []Edit{{"impl/queue/multipart/store.go", "if method == http.MethodGet || method == http.MethodHead {", "if p.IsObject() && (method == http.MethodGet || method == http.MethodHead) {"}},
+			Edits: []Edit{{"impl/queue/multipart/store.go", "if reads {", "if reads && p.IsObject() {"}},
 		}, {
 			Name:     "s3-live-parts-collected",
 			Bug:      "the collector deletes parts that an object refers to",
