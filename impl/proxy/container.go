@@ -43,12 +43,15 @@ func (c *call) account() *info.AccountInfo {
 // and nil otherwise.
 func (c *call) missingAccount(a *info.AccountInfo) *web.Response {
 	switch {
-	case a.Status >= 500, !a.Exists && a.Status != http.StatusGone && c.mayExistInStrongPolicy():
-		return web.NewResponse(http.StatusServiceUnavailable)
-	case !a.Exists:
+	case a.Status >= 500:
+	case a.Exists:
+		return nil
+	case a.Status == http.StatusGone || !c.mayExistInStrongPolicy():
 		return web.NewResponse(http.StatusNotFound)
+	case info.RefreshAccount(c.ctx, c.Server, c.req, c.path.Account).Exists: // both have been created since a was read
+		return nil
 	}
-	return nil
+	return web.NewResponse(http.StatusServiceUnavailable)
 }
 
 func readContainer(c *call) *web.Response {

@@ -141,6 +141,20 @@ func TestLostAccountHidesNoStrongContainer(t *testing.T) {
 	assert.Equal(t, 503, a.do(t, "DELETE", "/c", nil).status)
 }
 
+func TestAccountAppearsDuringLookupOfStrongContainer(t *testing.T) {
+	a := mixed.start(t)
+	a.container(t, "/c", swift.BackendStoragePolicyIndex, "1")
+	f := func(server string, _ *web.Request) *web.Response {
+		if strings.HasPrefix(server, "account") {
+			return web.NewResponse(404)
+		}
+		a.intercept.Store(nil)
+		return nil
+	}
+	a.intercept.Store(&f)
+	assert.Equal(t, 204, a.do(t, "HEAD", "/c", nil).status)
+}
+
 func TestStrongWriteIgnoresLowRequestNodeCount(t *testing.T) {
 	a := scheme{2, 1, 1, "strong"}.start(t, "request_node_count = 1")
 	require.Equal(t, 201, a.do(t, "PUT", "/c", nil).status)
