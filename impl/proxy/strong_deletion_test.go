@@ -152,6 +152,24 @@ func TestUnfencedUploadAfterInterruptedDeletion(t *testing.T) {
 	})
 }
 
+// An object that leaves the bucket after the versions have been listed may have become a version.
+func TestFencedBucketIsListedBeforeItsVersions(t *testing.T) {
+	a := strongScheme.start(t)
+	do := a.versioningProxy(t, nil)
+	require.Equal(t, 201, do("PUT", "/c", "", "X-Versions-Enabled", "true"))
+	var upload, archive sync.Once
+	race := func(_ string, req *web.Request) *web.Response {
+		if req.Header.Get("X-Container-Sysmeta-Deletion-Pending") != "" {
+			upload.Do(func() { assert.Equal(t, 201, a.do(t, "PUT", "/c/o", strings.NewReader("x")).status) })
+		} else if req.Header[merge.ReserveToDelete] != nil {
+			archive.Do(func() { a.do(t, "DELETE", "/c/o", nil) })
+		}
+		return nil
+	}
+	a.intercept.Store(&race)
+	require.Equal(t, 409, do("DELETE", "/c", ""))
+}
+
 func TestDeletionBetweenObjectAndRow(t *testing.T) {
 	t.Run("the servers have forgotten the deletion", func(t *testing.T) {
 		testLateRow(t, func(row *web.Request) *web.Response { row.Header.Del(merge.RequireContainer); return nil })

@@ -104,6 +104,10 @@ func (w *bucketWriter) prepareDeletion(ctx context.Context, now *info.ContainerI
 		return resp
 	}
 	resp.Discard()
+	// A write in progress can move an acknowledged object to the versions container, so the bucket is listed before that.
+	if errResp := w.requireEmpty(ctx, w.req, w.path, hasObjects); errResp != nil {
+		return errResp
+	}
 	if errResp := w.reserveVersions(ctx); errResp != nil {
 		return errResp
 	}
