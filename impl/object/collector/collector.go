@@ -39,7 +39,7 @@
 //   - The collector does not see manifests copied through a Python proxy, nor dynamic large objects
 //     or symlinks that refer to parts, and deletes such parts with their original object. With
 //     s3_parts_interval = 0, such parts survive an overwrite of the original, but not DeleteObject
-//     or a lifecycle rule.
+//     or a lifecycle rule in an eventually consistent policy.
 package collector
 
 import (
