@@ -170,6 +170,25 @@ func TestFencedBucketIsListedBeforeItsVersions(t *testing.T) {
 	require.Equal(t, 409, do("DELETE", "/c", ""))
 }
 
+func TestVersionsAreListedDespiteUnfinishedWrite(t *testing.T) {
+	a := strongScheme.start(t)
+	do := a.versioningProxy(t, nil)
+	require.Equal(t, 201, do("PUT", "/c", "", "X-Versions-Enabled", "true"))
+	refuseLink := func(_ string, req *web.Request) *web.Response {
+		if req.Method == "PUT" && strings.HasSuffix(req.Path, "/c/o") {
+			return web.NewResponse(503)
+		}
+		return nil
+	}
+	a.intercept.Store(&refuseLink)
+	require.Equal(t, 503, do("PUT", "/c/o", "x"))
+	require.Equal(t, 200, do("GET", "/c?versions&format=json", ""))
+	a.intercept.Store(nil)
+	require.Equal(t, 404, do("GET", "/c/o", ""))
+	require.Equal(t, 200, do("GET", "/c?versions&format=json", ""))
+	require.Equal(t, 200, do("GET", "/c/o", ""), "the listing has finished the write")
+}
+
 func TestDeletionBetweenObjectAndRow(t *testing.T) {
 	t.Run("the servers have forgotten the deletion", func(t *testing.T) {
 		testLateRow(t, func(row *web.Request) *web.Response { row.Header.Del(merge.RequireContainer); return nil })

@@ -60,7 +60,7 @@ type keyView struct {
 	shown, actual currentState
 	// Versions after pendingAfter are about to be current, unless their writes fail. It is zero if there can be none.
 	pendingAfter swift.Timestamp
-	// Versions after deletedAfter have been deleted since their rows were read. It is zero if that is not known.
+	// Versions after deletedAfter are not in the shown state, mostly because they have been deleted since. It may be zero.
 	deletedAfter swift.Timestamp
 }
 
@@ -79,7 +79,7 @@ func (k *keyRows) view(actual currentState, newest swift.Timestamp, strong bool,
 		v.deletedAfter = swift.NewTimestamp(newest.Ticks(), newest.Offset()+1)
 	}
 	if !strong {
-		v.pendingAfter = pendingAfter(actual, now)
+		v.pendingAfter = swift.NewTimestamp(max(actual.lastApplied().Ticks(), swift.TimestampOf(now.Add(-maxUploadTime)).Ticks()), 0)
 	}
 	return v
 }
@@ -95,13 +95,12 @@ func (k *keyRows) lacks(actual currentState, newest swift.Timestamp) bool {
 	return newest.After(k.top) && actual.id.After(k.top)
 }
 
-// pendingAfter returns the ID after which a write without a record can still make its version current.
-func pendingAfter(cur currentState, now time.Time) swift.Timestamp {
-	last := cur.written
-	if cur.linked && last.IsMovedLink() { // a write that loses to it repairs the link
-		last = cur.id
+// lastApplied returns the ID after which an unfinished write can still make its version current. It is never zero.
+func (c *currentState) lastApplied() swift.Timestamp {
+	if c.linked && c.written.IsMovedLink() { // a write that loses to it repairs the link
+		return c.id
 	}
-	return swift.NewTimestamp(max(last.Ticks(), swift.TimestampOf(now.Add(-maxUploadTime)).Ticks()), 0)
+	return swift.NewTimestamp(max(c.written.Ticks(), 1), 0)
 }
 
 // pending reports whether a version may be about to be current.

@@ -10,6 +10,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/atrest"
 	"apus/impl/lib/panics"
+	"apus/impl/middleware/versionedwrites/record"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -72,10 +73,16 @@ func (o *objectRequest) forKey(key string) *objectRequest {
 
 // finishedView finishes the key's last write first. Only committed writes have rows, so none of these is pending afterwards.
 func (s *strongRequest) finishedView(ctx context.Context, k keyRows) (keyView, error) {
-	if err := s.txn.Begin(ctx); err != nil {
-		return keyView{}, err
+	failure := s.txn.Begin(ctx)
+	if failure != nil && !errors.Is(failure, record.ErrUnfinished) {
+		return keyView{}, failure
 	}
-	return s.readView(ctx, k, true)
+	v, err := s.readView(ctx, k, true)
+	if failure != nil { // a client must be able to list a full store, so show the state that GET has
+		v.pendingAfter = v.actual.lastApplied()
+		v.deletedAfter = v.pendingAfter
+	}
+	return v, err
 }
 
 // awaitView gives a write in progress a moment to finish, so that the key rarely has two latest versions. If the key
