@@ -108,6 +108,9 @@ func batches(w *engine.World, kind, mode string) [][]string {
 		return [][]string{faults}
 	}
 	all := [][]string{faults, append(slices.Repeat([]string{raceCases}, 11), stratified(w, "last case", raceCases, raceCases, pairwiseCases))}
+	if w.Options[FeaturesOption]+w.Options[FuzzOption]+w.Options[HealthOption] == "" { // tools have no features, and no repair follows them
+		all = append(all, []string{toolCases})
+	}
 	return all
 }
 

@@ -31,6 +31,9 @@ func (r *run) readDeployment() error {
 		neutral := []string{DeploymentOption, LengthOption, CaseOption, VaryOption, engine.PartsOption}
 		return slices.Contains(neutral, name) || name == CasesOption && options[name] == toolCases
 	})
+	if len(forClusters) == 0 {
+		r.deployment = stratified(r.world, "deployment", singleNode, manual, manual, manual)
+	}
 	err := r.choice(DeploymentOption, &r.deployment, manual, singleNode)
 	if r.deployment == singleNode && len(forClusters) > 0 {
 		return fmt.Errorf("the option %s is %s, which rules out %s=%s; remove one", DeploymentOption, singleNode, forClusters[0], options[forClusters[0]])
