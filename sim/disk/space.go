@@ -4,14 +4,10 @@ package disk
 type Space struct{ Bytes, Inodes int64 }
 
 // Occupy gives the disk a capacity, and lets files that no process sees take all of it but free. Space that is
-// freed later stays free. The zero capacity makes the disk unlimited.
+// freed later stays free.
 func (d *Disk) Occupy(capacity, free Space) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if capacity == (Space{}) {
-		d.cfg.Size, d.cfg.Inodes, d.cfg.occupied = 0, 0, Space{}
-		return
-	}
 	d.cfg.Size, d.cfg.Inodes = min(max(1, d.used+free.Bytes), capacity.Bytes), min(d.files+free.Inodes, capacity.Inodes)
 	d.cfg.occupied = Space{capacity.Bytes - d.cfg.Size, capacity.Inodes - d.cfg.Inodes}
 }

@@ -45,9 +45,10 @@ func (r *run) readDeployment() error {
 func (r *run) singleNodeConfig() cluster.Config {
 	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: true, DefaultChecksum: reference.CRC64NVME}
 	rng := r.world.Stream("cluster")
+	total, _ := r.capacity()
 	return cluster.Config{
 		Nodes: 1, Replicas: 1, Clients: 1, Net: simnet.Config{Buffer: netBuffer}, Group: r.scheduler.Install, Repair: cluster.Repair{FromLayout: true},
-		Disk: disk.Config{Latency: pick(rng, disk.Latency{}, harness.SSDLatency), XattrLimit: pick(rng, 0, 4000)}, // XFS or ext4
+		Disk: disk.Config{Size: total.Bytes, Inodes: total.Inodes, Latency: pick(rng, disk.Latency{}, harness.SSDLatency), XattrLimit: pick(rng, 0, 4000)}, // XFS or ext4
 		Events: func(machine string) *event.Sink {
 			return &event.Sink{Quarantine: func(e event.Quarantine) { r.checkQuarantine(machine, e) }}
 		},

@@ -6,6 +6,8 @@
 //   - Small cases (cases.go). Each has one bucket, at most about 20 writes and three faults of sub-requests, and
 //     perhaps a fault of nodes or a mistake of the operator. The cluster is repaired after a few cases, and their
 //     buckets are read back. The model can follow nearly every write, and requests must be served (availability.go).
+//     In the cases of tools (tool_cases.go), clients act on what they read while all machines crash or all disks fill up.
+//     Invariants check those, in place of the model. They also run on the container image's single node (deployment.go).
 //   - Long runs (phase.go). A few buckets meet faults for days, while daemons make passes and the operator has a task such
 //     as sharding. After each phase the faults end, the cluster must converge, and clients read everything back.
 //   - Package backend, which two thirds of the seeds run unless an option says otherwise.
@@ -21,6 +23,8 @@
 //   - consistency: eventual, strong, skewed (strong, with a fast clock), or mixed.
 //   - policy, code: policy=coded erasure-codes every bucket, with the code 2+2, 3+2, 2+4 or 2x2+2.
 //   - length: small (cases), full (a long run), or short (its last phase, with one bucket).
+//   - cases, in small cases: races, pairwise, requests, nodes, operator, or tools.
+//   - deployment, in small cases: manual (a cluster with drawn options) or single-node.
 //   - operator, in long runs: none, disk, ring, sharding, rotation, relink, policy, account,
 //     keystone, or voters.
 //   - outages, in long runs: nodes, absence (one long outage), blackouts (of all nodes), or space
@@ -66,6 +70,13 @@
 //     symlinks, and in eventual policies conditional writes, whose first in a partition needs every primary,
 //     all writes but those of plain objects once a second node has failed, and with s3_acl reads of a key whose ACL has changed.
 //   - model/garbage: Parts remain that belong to no open upload and no version.
+//   - tools/noncurrent: A listing calls a version or a delete marker noncurrent that no write can have replaced.
+//   - tools/lost: A key at rest does not show its last write. Deleting noncurrent versions or the bucket is no excuse.
+//   - tools/listing: GET and a listing disagree about a key at rest, or a minute after a crash of all machines.
+//   - tools/resurrected: A refused write is visible, or a new bucket has something of an earlier one.
+//   - tools/refused: A listed version cannot be read, or an empty bucket cannot be deleted or created again.
+//   - space/unavailable, space/status: With full disks, a read or a deletion got 5xx, or a write another 5xx than 507.
+//   - space/kept: A full single node still has files of a bucket's objects a minute after their deletion.
 //   - strong/linearizable: In a strong policy, Porcupine finds no order for the requests of a key
 //     and their conditions, for its entries in listings, for its metadata, or for its versions,
 //     including the null version and each version's metadata and tags. Buckets with symlinks, large
@@ -122,6 +133,11 @@
 //   - In an eventually consistent policy, a listing tolerates the loss of a retired shard, and can
 //     then lack its newest rows. Reads with an unavailable shard are therefore checked exactly only
 //     before the first write after a repair.
+//   - The single node runs only the cases of tools. Its servers, daemons and proxy are separate processes
+//     that crash together, its configuration is on another disk than its data, and it has no console.
+//   - In the cases of tools, the daemons of a manual deployment make one pass after a crash, whatever their
+//     intervals. Requests that overlap may get any 5xx. After the deletion of a current version by its ID, or a
+//     restore, any older version may be current. In an eventual policy, reads may be stale while the disks are full.
 //   - Container sync runs in one direction and within one cluster. TestBeside in sim/cluster syncs
 //     two clusters in both directions, without faults of nodes or clocks.
 //   - As in Swift, a container that is synced while its replicas differ can keep an old content

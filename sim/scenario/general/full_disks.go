@@ -66,13 +66,17 @@ func (c *toolCase) freeDisks() {
 	if c.full == nil {
 		return
 	}
+	total, _ := c.run.capacity()
 	for _, d := range c.run.disks() {
-		d.Occupy(disk.Space{}, disk.Space{})
+		d.Occupy(total, total)
 	}
 	c.note("the disks have room again")
 	time.Sleep(suppressionTime)
 	c.full.period.to, c.full = c.run.world.Now(), nil
 }
+
+// mayBeStale reports whether a read may reach a replica that had no room for a write.
+func (c *toolCase) mayBeStale() bool { return c.full != nil && !c.policy.Strong }
 
 // needsSpace reports whether full disks may refuse an operation. A delete marker is a new version.
 func (c *toolCase) needsSpace(op ref.Op) bool {

@@ -43,6 +43,7 @@ type toolCase struct {
 type toolRound struct {
 	tools []tool
 	fill  *fullDisks // begins before the round, and lasts until the bucket is deleted
+	frees bool       // the round has no tools; the disks get room, and the replicas are repaired
 	crash *crash
 }
 
@@ -102,6 +103,9 @@ func (c *toolCase) drawRounds(rng *rand.Rand) []toolRound {
 			rounds = append(rounds, toolRound{tools: []tool{writer}, crash: drawCrash(rng)})
 		}
 	}
+	if fault == ofSpace && !c.policy.Strong { // a bucket with stale replicas must not be deleted
+		rounds = append(rounds, toolRound{tools: []tool{emptier}}, toolRound{frees: true})
+	}
 	last := []tool{remover}
 	if fault == "" && c.policy.Strong {
 		last = pick(rng, last, []tool{remover, writer}, []tool{writer, remover})
@@ -146,6 +150,12 @@ func (c *toolCase) part(n int, what any) bool {
 
 // playTools plays the n-th round, and checks what it has left.
 func (c *toolCase) playTools(ctx context.Context, n int, rd toolRound) error {
+	if rd.frees {
+		c.freeDisks()
+		c.run.settle(ctx)
+		c.readAll(ctx)
+		return nil
+	}
 	if rd.fill != nil && c.part(n, rd.fill) {
 		c.fillDisks(rd.fill)
 	}
@@ -156,7 +166,7 @@ func (c *toolCase) playTools(ctx context.Context, n int, rd toolRound) error {
 		return err
 	}
 	c.checkListings()
-	if c.unsettled {
+	if c.unsettled && !c.mayBeStale() {
 		c.run.settle(ctx)
 		c.unsettled = false
 	}

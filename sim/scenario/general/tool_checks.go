@@ -16,7 +16,7 @@ type bucketHistory struct {
 	ledger   ref.Ledger
 	written  []string      // the keys of all writes, whatever their responses
 	listings []*ref.Record // of versions, in this round
-	// broken holds the versioned keys of an eventual policy of which a write has failed. Any of their versions
+	// broken holds the versioned keys of an eventual policy of which a write may have failed on some replicas. Any of their versions
 	// may be or become current; see docs/known-issues.md.
 	broken []string
 	// unsettled reports that a write may have left work for the daemons.
@@ -31,7 +31,7 @@ func (c *toolCase) enter(rec *ref.Record, pruned bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.run.count(engine.Workload{Responses: 1})
-	if rec.Kind == ref.ListVersions && rec.Result.OK() {
+	if rec.Kind == ref.ListVersions && rec.Result.OK() && !c.mayBeStale() {
 		c.listings = append(c.listings, rec)
 	}
 	if rec.Kind.Reads() {
@@ -45,7 +45,7 @@ func (c *toolCase) enter(rec *ref.Record, pruned bool) {
 	}
 	c.removed = c.removed || rec.Kind == ref.DeleteBucket && rec.Result.OK()
 	failed := rec.Result.Indefinite() && rec.Effect != ref.Discarded
-	if failed && !c.policy.Strong && c.versioned.Load() {
+	if partial := failed && !c.policy.Strong || c.mayBeStale(); partial && c.versioned.Load() {
 		c.broken = append(c.broken, rec.Key)
 	}
 	c.unsettled, c.leftovers = c.unsettled || failed, c.leftovers || failed
@@ -119,13 +119,16 @@ func (c *toolCase) readAll(ctx context.Context) {
 			return
 		}
 		c.verify("tools/resurrected", c.ledger.CheckOrigin(get))
+		if c.mayBeStale() {
+			continue
+		}
 		c.verify("tools/listing", ref.CheckListed(objects, get))
 		if !slices.Contains(c.broken, key) {
 			c.verify("tools/lost", c.ledger.CheckCurrent(get))
 			c.verify("tools/listing", ref.CheckListed(versions, get))
 		}
 	}
-	if c.run.failed() || versions == objects {
+	if c.run.failed() || versions == objects || c.mayBeStale() {
 		return
 	}
 	for _, e := range versions.Result.Listing.Entries {

@@ -191,7 +191,7 @@ func (c *toolCase) fullListing() ref.Kind {
 
 func (c *client) empty(ctx context.Context) {
 	c.remove(ctx, c.list(ctx, c.fullListing(), ""))
-	if !c.exact {
+	if !c.exact || c.mayBeStale() {
 		return
 	}
 	if left := c.list(ctx, c.fullListing(), ""); len(left) > 0 {
