@@ -35,7 +35,11 @@ func (r *run) capacity() (total, reserved disk.Space) {
 func (c *toolCase) drawFullDisks(rng *rand.Rand) *fullDisks {
 	total, reserved := c.run.capacity()
 	f := &fullDisks{free: total}
-	switch rng.IntN(6) {
+	kind := rng.IntN(6)
+	if !c.policy.Strong { // like Swift, it relies on fallocate_reserve alone
+		kind = -1
+	}
+	switch kind {
 	case 0:
 		f.free.Bytes, f.text = 0, "another program takes all free bytes"
 	case 1:

@@ -68,7 +68,7 @@ func (c *toolCase) checkStatus(rec *ref.Record, tooLarge bool) {
 		c.violate("model/malformed", "%v", rec)
 	case !rec.Result.Indefinite():
 	case c.full != nil && c.needsSpace(rec.Op) && status == http.StatusInsufficientStorage:
-		if unanimous {
+		if c.policy.Strong {
 			rec.Effect = ref.Discarded
 		}
 	case !c.exact:
@@ -76,7 +76,7 @@ func (c *toolCase) checkStatus(rec *ref.Record, tooLarge bool) {
 		c.violate("available/error", "%v, although nothing fails and there is no other client", rec)
 	case !c.needsSpace(rec.Op):
 		c.violate("space/unavailable", "%v, although the disks are only full", rec)
-	case unanimous:
+	case unanimous && c.policy.Strong: // Swift responds with 503
 		c.violate("space/status", "%v; a write that does not fit must get 507", rec)
 	}
 }
