@@ -188,8 +188,14 @@ func (c *cut) fill(from, ino *inode) {
 	}
 	ino.vol = ino.dur.share()
 	ino.xvol = ino.xdur
-	for _, pg := range ino.vol.pages {
-		if pg != nil {
+	// A file system records the blocks of a file before the size that covers them, so lost content leaves no hole.
+	size := pagesOf(ino.vol.size)
+	for ino.reserved = min(from.reserved, size); ino.reserved < size && from.vol.page(ino.reserved) != nil; {
+		ino.reserved++
+	}
+	ino.charged = ino.reserved
+	for i, pg := range ino.vol.pages {
+		if pg != nil && int64(i) >= ino.reserved {
 			ino.charged++
 		}
 	}

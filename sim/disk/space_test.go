@@ -21,3 +21,12 @@ func TestOccupy(t *testing.T) {
 	w.d.Occupy(capacity, capacity)
 	equal(t, "free without other files", w.d.Free(), disk.Space{Bytes: 1 << 20, Inodes: 99})
 }
+
+func TestBlocksSurviveWithTheSize(t *testing.T) {
+	w := newWorld(1, disk.Config{})
+	f := w.put("/x", "")
+	ok(f.Preallocate(8192))
+	_, err := f.WriteAt([]byte("third page"), 8192)
+	ok(err)
+	equal(t, "bytes in use", w.d.PowerCut(disk.KeepMetadata).Stats().Used, 3*4096)
+}
