@@ -201,6 +201,7 @@ func (o *objectRequest) relink(ctx context.Context, cur currentState, want *stor
 // moveLink writes a link to a version with a pre-authorized request.
 func (o *objectRequest) moveLink(ctx context.Context, cur currentState, to *storedVersion) *web.Response {
 	req := o.mover.Request(o.req, http.MethodPut, o.version, o.path)
+	swift.UseReserve(req.Header, swift.WholeReserve) // a full device must be able to delete the current version
 	if objectlock.BypassesGovernance(o.req.Header) {
 		objectlock.BypassGovernance(req.Header) // the link may replace a plain object
 	}
