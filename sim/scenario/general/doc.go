@@ -138,7 +138,8 @@
 //   - In the cases of tools, the daemons of a manual deployment make one pass after a crash, whatever their
 //     intervals. Requests that overlap may get any 5xx. After the deletion of a current version by its ID, or a
 //     restore, any older version may be current. In an eventual policy, only uploads fill the disks, and only
-//     with bytes. Reads may then be stale, and writes get 503.
+//     with bytes. Reads may then be stale, and writes get 503. In a cluster that is full, listings are not compared
+//     with GET once a write has got 503.
 //   - Container sync runs in one direction and within one cluster. TestBeside in sim/cluster syncs
 //     two clusters in both directions, without faults of nodes or clocks.
 //   - As in Swift, a container that is synced while its replicas differ can keep an old content

@@ -82,6 +82,12 @@ func (c *toolCase) freeDisks() {
 // mayBeStale reports whether a read may reach a replica that had no room for a write.
 func (c *toolCase) mayBeStale() bool { return c.full != nil && !c.policy.Strong }
 
+// undecided reports whether a minority of the replicas may have a failed write, for which the others have no room.
+// Each request may then see it or not.
+func (c *toolCase) undecided() bool {
+	return c.full != nil && c.run.deployment == manual && c.leftovers
+}
+
 // needsSpace reports whether full disks may refuse an operation. A delete marker is a new version.
 func (c *toolCase) needsSpace(op ref.Op) bool {
 	if op.Kind == ref.Delete {

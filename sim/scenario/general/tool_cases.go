@@ -153,6 +153,7 @@ func (c *toolCase) playTools(ctx context.Context, n int, rd toolRound) error {
 	if rd.frees {
 		c.freeDisks()
 		c.run.settle(ctx)
+		c.unsettled = false
 		c.readAll(ctx)
 		return nil
 	}
@@ -166,7 +167,7 @@ func (c *toolCase) playTools(ctx context.Context, n int, rd toolRound) error {
 		return err
 	}
 	c.checkListings()
-	if c.unsettled && !c.mayBeStale() {
+	if c.unsettled && (c.full == nil || c.run.deployment == singleNode) { // replication needs space
 		c.run.settle(ctx)
 		c.unsettled = false
 	}

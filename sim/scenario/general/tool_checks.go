@@ -119,13 +119,8 @@ func (c *toolCase) readAll(ctx context.Context) {
 			return
 		}
 		c.verify("tools/resurrected", c.ledger.CheckOrigin(get))
-		if c.mayBeStale() {
-			continue
-		}
-		c.verify("tools/listing", ref.CheckListed(objects, get))
-		if !slices.Contains(c.broken, key) {
-			c.verify("tools/lost", c.ledger.CheckCurrent(get))
-			c.verify("tools/listing", ref.CheckListed(versions, get))
+		if !c.mayBeStale() {
+			c.checkKey(get, objects, versions)
 		}
 	}
 	if c.run.failed() || versions == objects || c.mayBeStale() {
@@ -137,6 +132,20 @@ func (c *toolCase) readAll(ctx context.Context) {
 		}
 	}
 	c.checkListings()
+}
+
+// checkKey compares a GET of a key at rest with its history and with the two listings.
+func (c *toolCase) checkKey(get, objects, versions *ref.Record) {
+	intact := !slices.Contains(c.broken, get.Key)
+	if intact {
+		c.verify("tools/lost", c.ledger.CheckCurrent(get))
+	}
+	if c.undecided() {
+		return
+	}
+	if c.verify("tools/listing", ref.CheckListed(objects, get)); intact {
+		c.verify("tools/listing", ref.CheckListed(versions, get))
+	}
 }
 
 // create creates the bucket, and begins a new history with the same keys.

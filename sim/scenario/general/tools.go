@@ -191,7 +191,7 @@ func (c *toolCase) fullListing() ref.Kind {
 
 func (c *client) empty(ctx context.Context) {
 	c.remove(ctx, c.list(ctx, c.fullListing(), ""))
-	if !c.exact || c.mayBeStale() {
+	if !c.exact || c.mayBeStale() || c.undecided() {
 		return
 	}
 	if left := c.list(ctx, c.fullListing(), ""); len(left) > 0 {
@@ -202,7 +202,7 @@ func (c *client) empty(ctx context.Context) {
 func (c *client) removeBucket(ctx context.Context) {
 	c.empty(ctx)
 	rec := c.do(ctx, ref.Op{Kind: ref.DeleteBucket})
-	if c.exact && !rec.Result.OK() {
+	if c.exact && !c.undecided() && !rec.Result.OK() {
 		c.violate("tools/refused", "%v, although it is empty", rec)
 	}
 }
