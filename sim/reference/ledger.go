@@ -44,7 +44,7 @@ func precedes(a, b *Record) bool { return !a.Result.Indefinite() && a.End.Before
 
 // isOrigin reports whether a write is the origin of the object that a GET has returned.
 func isOrigin(w *Record, got Result) bool {
-	if w.Kind == Put && *got.Body != Generate(w.Step, w.Size).Text {
+	if w.Kind == Delete || w.Kind == Put && *got.Body != Generate(w.Step, w.Size).Text {
 		return false
 	}
 	return got.Fields[Metadata] == strconv.Itoa(cmp.Or(w.Upload, w.Step))

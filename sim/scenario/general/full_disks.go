@@ -49,7 +49,7 @@ func (c *toolCase) drawFullDisks(rng *rand.Rand) *fullDisks {
 		f.free.Inodes, f.text = reserved.Inodes+room, fmt.Sprintf("the disks have room for %d inodes", room)
 	default:
 		c.maxSize = 300_000
-		room := rng.Int64N(int64(c.maxSize))
+		room := rng.Int64N(int64(c.maxSize / pick(rng, 1, 3)))
 		f.free.Bytes, f.text = reserved.Bytes+room, fmt.Sprintf("the disks have room for %d bytes", room)
 	}
 	return f

@@ -78,8 +78,11 @@ func (c *toolCase) drawRounds(rng *rand.Rand) []toolRound {
 	rounds := make([]toolRound, 4+rng.IntN(3))
 	fault := pick(rng, "", "crash", ofSpace)
 	versionedFrom := pick(rng, 0, 1, 2, len(rounds), len(rounds))
-	if fault == "" {
+	switch fault {
+	case "":
 		versionedFrom = pick(rng, 0, 0, 1)
+	case ofSpace: // objects from before versioning need room for a copy
+		versionedFrom = pick(rng, versionedFrom, 2)
 	}
 	for i := range rounds {
 		clients := pick(rng, 2, 2, 3)
@@ -88,13 +91,17 @@ func (c *toolCase) drawRounds(rng *rand.Rand) []toolRound {
 		}
 		rounds[i].tools = c.drawTools(rng, clients, i >= versionedFrom)
 	}
-	if versionedFrom < len(rounds) {
+	versioned := versionedFrom < len(rounds)
+	if versioned {
 		rounds = slices.Insert(rounds, versionedFrom, toolRound{tools: []tool{switcher}})
 	}
 	switch i := 1 + rng.IntN(3); fault {
 	case "crash":
 		rounds = slices.Insert(rounds, i, toolRound{tools: append(c.drawTools(rng, 2, i > versionedFrom), writer, writer), crash: drawCrash(rng)})
 	case ofSpace:
+		if versioned && rng.IntN(4) > 0 { // full disks would refuse to enable versioning
+			i = versionedFrom + 1
+		}
 		rounds[i].fill = c.drawFullDisks(rng)
 		if rng.IntN(3) > 0 {
 			rounds = slices.Insert(rounds, i+1+rng.IntN(len(rounds)-i), toolRound{tools: []tool{filler}})
