@@ -140,6 +140,7 @@
 //     restore, any older version may be current. In an eventual policy, only uploads fill the disks, and only
 //     with bytes. Reads may then be stale, and writes get 503. In a cluster that is full, listings are not compared
 //     with GET once a write has got 503.
+//   - Objects are smaller than the reserve of a disk, so a write that wrongly uses the reserve succeeds.
 //   - Container sync runs in one direction and within one cluster. TestBeside in sim/cluster syncs
 //     two clusters in both directions, without faults of nodes or clocks.
 //   - As in Swift, a container that is synced while its replicas differ can keep an old content
