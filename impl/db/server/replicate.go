@@ -27,7 +27,12 @@ func (b *Base) replicate(run Replicate) Method {
 		if !isHash(t.Account) {
 			return web.Plain(http.StatusBadRequest, "Invalid hash %q: must be 32 hexadecimal digits", t.Account)
 		}
-		if errResp := b.checkSpaceFor(t.Device, ballast.Upload, replication.FileSize(req)); errResp != nil {
+		priority := ballast.Upload
+		if ballast.Enabled(b.Host.FS) && !replication.HasFile(req) {
+			// A row that only one replica has keeps its container from being deleted, but listings need not show it.
+			priority = ballast.Metadata
+		}
+		if errResp := b.checkSpaceFor(t.Device, priority, replication.FileSize(req)); errResp != nil {
 			return errResp
 		}
 		if replication.HasFile(req) {
