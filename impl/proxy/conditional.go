@@ -54,14 +54,27 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 		head := c.derive(http.MethodHead, c.path, http.Header{})
 		head.getObject(t, head.objectHeader(t)).Discard()
 	}
+	// The write gets the timestamp of its ballot. If a filter has ordered it at an earlier one, a later write must
+	// still supersede it: that may be the deletion of what another attempt of the same write has stored.
+	ordered, stamp, superseded := c.stamped && c.isOrdered(), c.stamp, false
+	holdsInOrder := func(s caspaxos.State) bool {
+		if ordered && s.Time.After(stamp) && holds(s) {
+			superseded = true
+			return false
+		}
+		return holds(s)
+	}
 	a, at, err := t.engine.Conditional(c.ctx, fanout.ConditionalRequest{
 		Method: c.req.Method, Entity: c.path.String(), Headers: headers, Ring: t.ring, Partition: part,
 		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)), Failures: &c.req.Meta.Failures, Refusals: &c.refusals,
-		Holds: holds, Margin: margin, Strong: t.policy.Strong, Now: c.nextStamp, Body: c.req.Body, Length: c.req.ContentLength, Footers: c.footers.source(),
+		Holds: holdsInOrder, Margin: margin, Strong: t.policy.Strong, Now: c.nextStamp, Body: c.req.Body, Length: c.req.ContentLength, Footers: c.footers.source(),
 		MaxSize: c.swift.Limits.MaxFileSize, TxnID: c.req.Meta.TxnID, VersionID: fanout.TimestampOf(c.req.Header, swift.BackendVersionID),
 	})
 	if err != nil {
 		return c.abortedWrite(err)
+	}
+	if superseded && a.Status/100 == 4 {
+		return supersededWrite("The object has changed during the upload. Repeat it.")
 	}
 	if c.noteQuorum(t, a.Status); t.policy.Strong && (a.Status == http.StatusConflict || a.Status == http.StatusServiceUnavailable) {
 		c.settle(t, http.Header{}) // or the client may keep reading the state before an unfinished write

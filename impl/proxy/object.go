@@ -275,9 +275,7 @@ func putObject(c *call) *web.Response {
 		return c.abortedWrite(err)
 	}
 	if c.overtaken && a.Status == http.StatusServiceUnavailable {
-		resp := web.Plain(a.Status, "The metadata of the object has changed during the upload. Repeat it.")
-		resp.Header.Set(quorum.SupersededHeader, "true")
-		return resp
+		return supersededWrite("The metadata of the object has changed during the upload. Repeat it.")
 	}
 	c.noteQuorum(t, a.Status)
 	resp := clientResponse(a)
@@ -285,6 +283,13 @@ func putObject(c *call) *web.Response {
 		resp.Header.Set("Last-Modified", web.LastModified(c.stamp))
 	}
 	return c.ensureRow(t, c.checkContainer(t, resp))
+}
+
+// supersededWrite returns the response to a write that can only succeed with a later timestamp.
+func supersededWrite(message string) *web.Response {
+	resp := web.Plain(http.StatusServiceUnavailable, "%s", message)
+	resp.Header.Set(quorum.SupersededHeader, "true")
+	return resp
 }
 
 // requireContainer keeps the rows of a write from bringing back a deleted container, in S3 and in strong policies.
