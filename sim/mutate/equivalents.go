@@ -99,11 +99,6 @@ func Equivalents() []Equivalent {
 			Why:  "all of them are contacted at once",
 		},
 		{
-			ID:   "2ab2d2b7e1",
-			What: "object: sendOrQueue contacts a container server whose address is incomplete",
-			Why:  "the request fails, and the update is saved as it would be anyway",
-		},
-		{
 			ID:   "3d338229ec",
 			What: "misplaced: Parse does not check whether the path is invalid",
 			Why:  "an invalid path names no object either",
