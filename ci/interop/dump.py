@@ -97,8 +97,8 @@ for at, dirs, names in os.walk(root):
             continue  # an empty file is equivalent to none
         if n == '.lock' and os.path.basename(at).startswith('redo_log'):
             continue  # empty, and created only by apus
-        if os.path.relpath(at, root) == 'labels':
-            continue  # device labels, which only apus writes
+        if os.path.relpath(at, root) in ('labels', 'update_slots'):
+            continue  # only apus writes these, and Swift does not look there
         v = content(path)
         if isinstance(v, dict) and not os.path.relpath(path, root).startswith(('objects', 'async_pending')):
             v['mode'] = oct(os.stat(path).st_mode & 0o777)
