@@ -17,6 +17,9 @@ func (u *update) syncFully(ctx context.Context, to *ring.Device) error {
 	if err := u.Device.MergeInto(ctx, u.Policy, u.Part, u.Ring.PartPower(), u.NextPartPower() != 0); err != nil {
 		return err
 	}
+	if err := u.Device.AlignPacked(ctx, u.Policy, u.Ring.PartPower()); err != nil {
+		return err
+	}
 	suffixes, err := u.Device.Suffixes(u.Policy, u.Part)
 	if err != nil || len(suffixes) == 0 {
 		return err

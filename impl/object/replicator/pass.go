@@ -24,6 +24,7 @@ type pass struct {
 	cycle int // a copy, because a job on a hung device outlasts its pass
 	// draining counts the handoff partitions that made progress in this pass and are still here.
 	draining atomic.Int64
+	packing  map[packKey]*packBatch
 }
 
 // run makes a pass and reports whether it processed all jobs.
@@ -31,6 +32,7 @@ func (r *Replicator) run(ctx context.Context, all *repair.Pass) (complete bool) 
 	r.cycle = (r.cycle + 1) % listEvery
 	p := &pass{Replicator: r, Pass: all, cycle: r.cycle}
 	jobs := p.Collect(ctx, policy.Replication)
+	p.planPacking(jobs)
 	defer p.StartProgress(ctx, len(jobs))()
 	if !p.handoffsFirst {
 		return p.Work(ctx, jobs, p.processJob)
@@ -66,9 +68,12 @@ func (p *pass) processJob(ctx context.Context, j *repair.Job) {
 	case !p.Mounted(ctx, j):
 		p.Stats.ForDevice(j.Self.Device).Failed(repair.Others(j.Ring.Primaries(j.Part), j.Self)...)
 	case j.Handoff:
+		p.alignPacked(ctx, j)
 		p.revert(ctx, j)
 	default:
+		p.alignPacked(ctx, j)
 		p.update(ctx, j)
+		p.pack(ctx, j)
 	}
 	took := watch.Elapsed()
 	p.Stats.Took(took)

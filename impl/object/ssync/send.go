@@ -65,6 +65,10 @@ func (w *session) sendOrphaned(c *conn, it *item, o *diskfile.Object) {
 
 // sendTombstone sends a DELETE with the tombstone's timestamp.
 func (w *session) sendTombstone(c *conn, it *item, o *diskfile.Object, m *diskfile.Missing) {
+	if err := o.FindPackedName(); err != nil {
+		w.logUnsent(it, err)
+		return
+	}
 	if m.Timestamp.IsZero() || !o.Path.IsObject() {
 		w.logUnsent(it, m)
 		return

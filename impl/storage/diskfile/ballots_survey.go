@@ -21,7 +21,7 @@ func (d *Device) Survey(p *policy.Policy, partition uint32, a *caspaxos.Request)
 	return resp, wrapError("diskfile.Survey", d.partitionDir(p, partition), err)
 }
 
-// hasFiles reports whether any object of a partition has a file on the device. The partition's directory may
+// hasFiles reports whether any object of a partition has a file or a packed tombstone on the device. The partition's directory may
 // also hold objects of another partition power.
 func (d *Device) hasFiles(p *policy.Policy, partition uint32, power int) (bool, error) {
 	if d.log.ReplayPending() {
@@ -39,7 +39,10 @@ func (d *Device) hasFiles(p *policy.Policy, partition uint32, power int) (bool, 
 			}
 		}
 	}
-	return false, err
+	if err != nil {
+		return false, err
+	}
+	return d.hasPacked(p, partition, power)
 }
 
 // handleVote applies a request to the voting state in a locked file, and returns once the outcome is durable.

@@ -194,4 +194,15 @@
 // each) and a CRC-32 of those, all big-endian. A record counts if the hash directory has no .data or .ts file,
 // so reads, writes and votes see no difference. The table is read even without the option. A partition that
 // moves to a new device leaves its packed tombstones behind, which is safe unless that device has older replicas.
+//
+// Any other device of a strong replicated policy packs while it is short of inodes ([Device.PackReplicated]).
+// SSYNC deletes by name, so such a device also keeps (format version 14):
+//
+//	<device>/tombstones/objects[-<policy>].names
+//
+// The file starts with a partition power (1 byte), a CRC-32 of its lines, a CRC-32 of those 5 bytes and a newline.
+// Its lines are sorted, and each has a hash in hexadecimal and the object's path as a quoted Go string. A name stands for
+// the hash directory in its partition under that power, so suffix hashes, offers, surveys and reverts treat
+// its record like the file. A process relies for a second on having found no tombstones directory,
+// and the first packing waits that long.
 package diskfile

@@ -90,7 +90,7 @@ func (d *Device) HashSum(ctx context.Context, p *policy.Policy, partition uint32
 		}
 	}
 	stable := before.changed.Add(mtimeGranularity).Before(d.m.host.Clock.Now())
-	r := &rehash{dev: d, policy: p, part: part}
+	r := &rehash{dev: d, policy: p, part: part, packed: d.packedView(p, partition)}
 	hashes, err := r.do(ctx)
 	if err != nil {
 		return HashSum{}, err

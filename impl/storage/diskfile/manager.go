@@ -130,7 +130,11 @@ type Device struct {
 	sparse        atomic.Bool        // the last new object had no suffix directory
 	sums          hashSums           // of partitions
 	xfsInodeSize  atomic.Uint32      // as of the initial sync
-	noTables      atomic.Bool        // of packed tombstones; none can appear, because Config.PackTombstones is off
+
+	noTables      atomic.Bool                    // of packed tombstones; only those of strong policies can appear
+	noTablesSince atomic.Pointer[host.Stopwatch] // see mayHaveTables
+	lastShort     atomic.Pointer[host.Stopwatch] // see ShortOfInodes
+	allPacked     sync.Map                       // by partition directory, the hash sum at which it had no tombstone files
 
 	slots slotTable
 
@@ -227,7 +231,9 @@ func (d *Device) prepare() error {
 	if xfs, ok := ballast.Without(d.fs).(host.XFS); ok {
 		d.xfsInodeSize.Store(xfs.XFSInodeSize(d.Path))
 	}
+	now := host.StartStopwatch()
 	_, err := d.fs.Stat(d.packedDir())
+	d.noTablesSince.Store(&now)
 	d.noTables.Store(!d.m.cfg.PackTombstones && notExist(err))
 	d.reportEarlierSlots()
 	d.synced.Store(true)

@@ -36,6 +36,7 @@ type Offers struct {
 	dev      *Device
 	policy   *policy.Policy
 	part     string
+	packed   *packedView
 	suffixes []string // remaining suffixes
 	dirs     []string // remaining hash directories of the current suffix
 }
@@ -44,7 +45,7 @@ type Offers struct {
 // order. It omits tombstones past the reclaim age and writes that are not durable yet. It does
 // not modify the disk.
 func (d *Device) Offers(p *policy.Policy, partition uint32, suffixes []string) *Offers {
-	return &Offers{dev: d, policy: p, part: d.partitionDir(p, partition), suffixes: suffixes}
+	return &Offers{dev: d, policy: p, part: d.partitionDir(p, partition), packed: d.packedView(p, partition), suffixes: suffixes}
 }
 
 func (d *Device) partitionDir(p *policy.Policy, partition uint32) string {
@@ -83,10 +84,11 @@ func (o *Offers) listNextSuffix() error {
 	if err != nil && !notExist(err) {
 		return wrapError("diskfile.Offers", dir, err)
 	}
-	for _, name := range fileNames(entries) {
+	names, err := o.packed.dirs(suffix, fileNames(entries))
+	for _, name := range names {
 		o.dirs = append(o.dirs, path.Join(dir, name))
 	}
-	return nil
+	return wrapError("diskfile.Offers", dir, err)
 }
 
 // offerFor returns the offer for a hash directory, if it has one.
@@ -100,6 +102,9 @@ func (o *Offers) offerFor(dir string) (offer Offer, ok bool, err error) {
 		return offer, false, wrapError("diskfile.Offers", dir, err)
 	}
 	have := obj.classifyWith(obj.visible(obj.withPendingReplay(files)), o.Prefs)
+	if err := o.packed.complete(obj, &have); err != nil {
+		return offer, false, wrapError("diskfile.Offers", dir, err)
+	}
 	if offer, ok = have.orphanedOffer(obj.hash); ok {
 		return offer, o.Orphaned, nil
 	}

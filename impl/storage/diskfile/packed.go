@@ -88,8 +88,32 @@ func (d *Device) PackTombstones(ctx context.Context, p *policy.Policy, partition
 	return err
 }
 
-// addPacked durably adds tombstones to a table, and drops those that have expired.
+// packedTable is the content of a table.
+type packedTable map[swift.Hash]swift.Timestamp
+
+// addTo reports whether the table covers the tombstone afterwards.
+func (d *Device) addTo(table packedTable, t Tombstone) bool {
+	old, known := table[t.Hash]
+	if !known && len(table) >= maxPacked || d.expired(t.Timestamp) {
+		return false
+	}
+	if t.Timestamp.After(old) {
+		table[t.Hash] = t.Timestamp
+	}
+	return true
+}
+
 func (d *Device) addPacked(ctx context.Context, file string, found []Tombstone) error {
+	return d.editPacked(ctx, file, func(table packedTable) error {
+		for _, t := range found {
+			d.addTo(table, t)
+		}
+		return nil
+	})
+}
+
+// editPacked durably changes a table, and drops the tombstones that have expired.
+func (d *Device) editPacked(ctx context.Context, file string, edit func(packedTable) error) error {
 	dir := path.Dir(file)
 	if _, err := d.makeDir(dir); err != nil {
 		return err
@@ -105,19 +129,14 @@ func (d *Device) addPacked(ctx context.Context, file string, found []Tombstone) 
 		if err != nil && !notExist(err) {
 			return err
 		}
-		newest := map[swift.Hash]swift.Timestamp{}
-		add := func(t Tombstone) {
-			if old, known := newest[t.Hash]; (known || len(newest) < maxPacked) && t.Timestamp.After(old) && !d.expired(t.Timestamp) {
-				newest[t.Hash] = t.Timestamp
-			}
-		}
+		newest := packedTable{}
 		for record := range slices.Chunk(table, packedSize) {
 			if t, ok := decodePacked(record); ok {
-				add(t)
+				d.addTo(newest, t)
 			}
 		}
-		for _, t := range found {
-			add(t)
+		if err := edit(newest); err != nil {
+			return err
 		}
 		table = table[:0]
 		for _, hash := range slices.SortedFunc(maps.Keys(newest), compareHashes) {
@@ -164,7 +183,10 @@ func (d *Device) readWindow(f host.File, window []byte, at int64) (err error) {
 
 // mayBePacked reports whether the object's tombstone can be in a table. A stray directory has no hash.
 func (o *Object) mayBePacked() bool {
-	return !o.dev.noTables.Load() && !o.isEC && o.hash != swift.Hash{}
+	if o.isEC || o.hash == (swift.Hash{}) {
+		return false
+	}
+	return !o.dev.noTables.Load() || o.Policy.Strong && o.dev.mayHaveTables()
 }
 
 // packed returns the timestamp of the object's tombstone in the table, or zero.

@@ -94,7 +94,7 @@ func (d *Device) RemoveOldTemporary(p *policy.Policy) {
 	}
 }
 
-// Suffixes returns the suffix directories of a partition, in order. It quarantines any strays
+// Suffixes returns the suffixes of a partition, also those of packed tombstones, in order. It quarantines any strays
 // among them.
 func (d *Device) Suffixes(p *policy.Policy, partition uint32) ([]string, error) {
 	dir := d.partitionDir(p, partition)
@@ -103,7 +103,8 @@ func (d *Device) Suffixes(p *policy.Policy, partition uint32) ([]string, error) 
 		return nil, wrapError("diskfile.Suffixes", dir, err)
 	}
 	s := &straySweep{dev: d, policy: p}
-	return s.partition(dir, entries), nil // a stray that cannot be moved does not affect the result
+	suffixes, err := d.packedView(p, partition).suffixes(s.partition(dir, entries)) // a stray that cannot be moved does not affect the result
+	return suffixes, wrapError("diskfile.Suffixes", dir, err)
 }
 
 // Count returns the number of objects in the given suffixes of a partition, excluding deleted
@@ -199,6 +200,8 @@ func (d *Device) purgeAll(
 	if err := l.ensureOrDropHashes(); err != nil {
 		return 0, wrapError(op, part, err)
 	}
+	purged, err = d.purgePacked(ctx, p, partition, objects)
+	err = wrapError(op, part, err)
 	for i := range objects {
 		if ctx.Err() != nil {
 			err = ctx.Err()
@@ -310,6 +313,9 @@ func (d *Device) RemovePartition(p *policy.Policy, partition uint32) (gone bool,
 		if e.IsDir() && !d.removeEmpty(path.Join(part, e.Name())) || !e.IsDir() && !isPartitionFile(e.Name()) {
 			return false, nil
 		}
+	}
+	if packed, err := d.packedView(p, partition).suffixes(nil); err != nil || len(packed) > 0 {
+		return false, wrapError(op, part, err)
 	}
 	for _, e := range inOrderOfRemoval(entries) {
 		err := d.fs.Remove(path.Join(part, e))

@@ -135,6 +135,7 @@ func (l *logDevice) Replay(record []byte, durably bool) (file string, err error)
 	if err != nil {
 		return r.file, err
 	}
+	o.dev.mayHaveTables() // the record does not say whether its policy is strong
 	if deleted, err := o.packed(); err != nil {
 		return r.file, err
 	} else if deleted.After(name.Timestamp) { // the tombstone itself is restored, because it may hide files

@@ -2,10 +2,12 @@ package diskfile
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"hash"
+	"io/fs"
 	"log/slog"
 	"maps"
 	"path"
@@ -38,7 +40,7 @@ func (d *Device) Hashes(ctx context.Context, p *policy.Policy, partition uint32,
 
 // CountedHashes is like Hashes, but also returns the number of suffixes that were rehashed.
 func (d *Device) CountedHashes(ctx context.Context, p *policy.Policy, partition uint32, recalculate []string) (hashes map[string]string, hashed int, err error) {
-	r := &rehash{dev: d, policy: p, recalculate: recalculate, part: d.partitionDir(p, partition)}
+	r := &rehash{dev: d, policy: p, recalculate: recalculate, part: d.partitionDir(p, partition), packed: d.packedView(p, partition)}
 	hashes, err = r.do(ctx)
 	return hashes, r.hashed, err
 }
@@ -48,7 +50,7 @@ func (d *Device) CountedHashes(ctx context.Context, p *policy.Policy, partition 
 // cuts under Python Swift. The invalidation of a very recent write may still be pending, so
 // gone counts only those wrong suffixes that have had no recent write.
 func (d *Device) VerifyHashes(ctx context.Context, p *policy.Policy, partition uint32) (wrong, gone int, err error) {
-	r := &rehash{dev: d, policy: p, all: true, part: d.partitionDir(p, partition)}
+	r := &rehash{dev: d, policy: p, all: true, part: d.partitionDir(p, partition), packed: d.packedView(p, partition)}
 	_, err = r.do(ctx)
 	return r.wrong, r.gone, err
 }
@@ -84,6 +86,7 @@ type rehash struct {
 	dev         *Device
 	policy      *policy.Policy
 	part        string
+	packed      *packedView
 	recalculate []string
 	all         bool // rehash every suffix
 
@@ -140,7 +143,7 @@ func (r *rehash) run(ctx context.Context) (saved bool, err error) {
 	}
 	if known.valid && r.all {
 		changed = !maps.Equal(known.suffixes, r.table.suffixes)
-		wrong := known.mismatches(r.table)
+		wrong := slices.DeleteFunc(known.mismatches(r.table), r.packed.hasAged)
 		r.wrong, r.gone = len(wrong), 0
 		for _, s := range wrong {
 			if r.noRecentWrites(path.Join(r.part, s)) {
@@ -225,10 +228,14 @@ func (r *rehash) markStale() (changed bool, err error) {
 		if err != nil {
 			return false, err
 		}
+		names, err := r.packed.suffixes(fileNames(entries))
+		if err != nil {
+			return false, err
+		}
 		r.table = hashTable{valid: true, updated: r.table.updated, suffixes: map[string]string{}}
-		for _, e := range entries {
-			if validSuffix(e.Name()) {
-				r.table.suffixes[e.Name()] = ""
+		for _, name := range names {
+			if validSuffix(name) {
+				r.table.suffixes[name] = ""
 			}
 		}
 		changed = true
@@ -368,23 +375,30 @@ func (r *rehash) hashSuffix(dir string) (string, error) {
 	entries, err := r.dev.fs.ReadDir(dir)
 	if errors.Is(err, host.ErrNotDir) {
 		if err = r.dev.quarantineSuffixFile(r.policy, dir); err == nil {
-			return "", errNoSuffix
+			err = fs.ErrNotExist
 		}
 	}
-	if notExist(err) {
-		return "", errNoSuffix
+	absent := notExist(err)
+	if err != nil && !absent {
+		return "", err
 	}
+	names, err := r.packed.dirs(path.Base(dir), fileNames(entries))
 	if err != nil {
 		return "", err
 	}
 	sum := suffixSum{isEC: r.policy.EC != nil, byIndex: map[int]hash.Hash{}}
-	for _, e := range entries {
-		if err := r.hashObject(path.Join(dir, e.Name()), &sum); err != nil {
+	for _, name := range names {
+		if err := r.hashObject(path.Join(dir, name), &sum); err != nil {
 			return "", err
 		}
 	}
-	if r.dev.removeDir(dir) {
-		return "", errNoSuffix
+	if absent || r.dev.removeDir(dir) {
+		if err := r.packed.refresh(); err != nil {
+			return "", err
+		}
+		if holds, err := r.packed.holds(path.Base(dir)); !holds {
+			return "", cmp.Or(err, errNoSuffix)
+		}
 	}
 	return sum.String(), nil
 }
@@ -411,12 +425,18 @@ func (r *rehash) hashObject(dir string, sum *suffixSum) error {
 	if err := o.syncFailedWrites(); err != nil && !errors.Is(err, host.ErrReadOnly) {
 		return err
 	}
-	have, err := o.syncAndCleanup(files)
+	var have OnDisk
+	if files != nil { // a packed tombstone has no directory
+		have, err = o.syncAndCleanup(files)
+	}
 	if err != nil && !errors.Is(err, host.ErrReadOnly) {
 		return err
 	}
 	if t := have.Tombstone; t != nil && err == nil && r.dev.m.cfg.PackTombstones && o.mayBePacked() {
 		r.tombstones = append(r.tombstones, Tombstone{o.hash, t.Timestamp})
+	}
+	if err := r.packed.complete(o, &have); err != nil {
+		return err
 	}
 	// Python Swift reclaims a tombstone by its timestamp alone. Hashing one that is kept for longer would
 	// have it pushed there in every pass. The suffix still differs from one that holds the deleted object.

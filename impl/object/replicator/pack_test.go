@@ -1,0 +1,98 @@
+package replicator_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/lib/caspaxos"
+	"apus/sim/disk"
+)
+
+const deletions = 200 // their names take several reads
+
+func deletedName(i int) string { return fmt.Sprint("o\n\"é", i) }
+
+// afterDeletions runs a test on three primaries with the same tombstones, and a spare node. The first is short of inodes.
+func afterDeletions(t *testing.T, test func(t *testing.T, c *cluster, short *node)) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 4, ringOf(4, 0, 1, 2))
+		defer c.close()
+		c.sw.Policies.Default().Strong = true
+		for _, n := range c.nodes[:3] {
+			for i := range deletions {
+				require.Equal(t, 404, n.do("DELETE", deletedName(i), 2, "", replicated...))
+			}
+		}
+		time.Sleep(time.Minute)
+		c.nodes[0].machine.Disk("/srv/node/d1").Occupy(disk.Space{Bytes: 1 << 30, Inodes: 10_000}, disk.Space{Bytes: 1 << 30, Inodes: 50})
+		test(t, c, c.nodes[0])
+	})
+}
+
+var replicated = []string{"X-Backend-Replication", "True"}
+
+func (n *node) packAll() {
+	n.pass()
+	require.Empty(n.c.t, n.files(), n.takeWarnings())
+}
+
+func TestPackedTombstonesHashLikeFiles(t *testing.T) {
+	afterDeletions(t, func(t *testing.T, c *cluster, short *node) {
+		short.packAll()
+		require.Equal(t, 409, short.do("PUT", deletedName(0), 1, "late", replicated...), "the running server sees the table")
+		require.True(t, short.vote(0, caspaxos.Request{Op: caspaxos.OpResign}).HasData)
+		must(t, short.proc.Remove("/srv/node/d1/objects/1/hashes.pkl"))
+		for range 10 {
+			for _, n := range c.nodes[:3] {
+				require.EqualValues(t, 2<<power, n.pass().Hashmatch)
+			}
+		}
+		require.Len(t, c.nodes[1].files(), deletions)
+	})
+}
+
+func TestPackedTombstonesReachPeers(t *testing.T) {
+	for name, primaries := range map[string][]int{"primary": {0, 1, 3}, "handoff": {1, 2, 3}} {
+		for _, increase := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, " increase=", increase), func(t *testing.T) {
+				afterDeletions(t, func(t *testing.T, c *cluster, short *node) {
+					short.packAll()
+					want := c.nodes[1].files()
+					if c.ring = ringOf(4, primaries...); increase {
+						_, _, c.ring = stages(c.ring)
+					}
+					for i := range deletions / 2 { // it is stale for these, and empty for the rest
+						require.Equal(t, 201, c.nodes[3].do("PUT", deletedName(i), 1, "stale", replicated...))
+					}
+					c.nodes[3].stop()
+					short.pass()
+					c.nodes[3].serve()
+					short.pass("concurrency = 1")
+					time.Sleep(time.Second)
+					require.Equal(t, want, c.nodes[3].files())
+					require.Equal(t, name == "handoff", short.partitions() == 0)
+				})
+			})
+		}
+	}
+}
+
+func TestTombstonesThatStayFiles(t *testing.T) {
+	afterDeletions(t, func(t *testing.T, c *cluster, short *node) {
+		short.pass("sync_method = rsync")
+		require.Len(t, short.files(), deletions)
+
+		c.nodes[1].stop()
+		short.pass("sync_method = ssync")
+		c.nodes[1].serve()
+		require.Len(t, short.files(), deletions, "a primary is down")
+
+		c.nodes[1].machine.Disk("/srv/node/d1").SetSize(1)
+		short.do("DELETE", "only here", 2, "", replicated...)
+		short.pass("sync_method = ssync")
+		require.Len(t, short.files(), 1, "a primary lacks it")
+	})
+}
