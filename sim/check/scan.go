@@ -28,6 +28,7 @@ func Scan(fsys host.FS, root, node string, zone int, disks []string, metadata Me
 	for _, disk := range disks {
 		s.device, s.zone = model.Device{Node: node, Disk: disk}, zone
 		base := path.Join(root, disk)
+		s.fs = Unpacked(fsys, base)
 		top, err := fsys.ReadDir(base)
 		if err != nil {
 			return nil, fmt.Errorf("check.Scan: %w", err)

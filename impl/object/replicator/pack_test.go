@@ -1,6 +1,7 @@
 package replicator_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -43,7 +44,7 @@ func TestPackedTombstonesHashLikeFiles(t *testing.T) {
 	afterDeletions(t, func(t *testing.T, c *cluster, short *node) {
 		short.packAll()
 		require.Equal(t, 409, short.do("PUT", deletedName(0), 1, "late", replicated...), "the running server sees the table")
-		require.True(t, short.vote(0, caspaxos.Request{Op: caspaxos.OpResign}).HasData)
+		require.True(t, short.vote(0, caspaxos.Request{Op: caspaxos.OpQuery, Survey: true}).HasData)
 		must(t, short.proc.Remove("/srv/node/d1/objects/1/hashes.pkl"))
 		for range 10 {
 			for _, n := range c.nodes[:3] {
@@ -82,6 +83,7 @@ func TestPackedTombstonesReachPeers(t *testing.T) {
 
 func TestTombstonesThatStayFiles(t *testing.T) {
 	afterDeletions(t, func(t *testing.T, c *cluster, short *node) {
+		short.rsync = func(context.Context, ...string) (int, []byte, error) { return 0, nil, nil }
 		short.pass("sync_method = rsync")
 		require.Len(t, short.files(), deletions)
 

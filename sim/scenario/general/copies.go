@@ -94,7 +94,7 @@ func (r *run) findFiles() map[string][]file {
 	files := map[string][]file{}
 	for i, n := range r.cluster.Nodes() {
 		root := path.Join("/srv/node", n.Devices[0])
-		_ = harness.WalkFiles(r.cluster.Inspect(i), root, func(name string) error { // a device that has failed holds nothing
+		_ = harness.WalkFiles(check.Unpacked(r.cluster.Inspect(i), root), root, func(name string) error { // a device that has failed holds nothing
 			if at := strings.Split(strings.TrimPrefix(name, root+"/"), "/"); len(at) == 5 && !slices.Contains([]string{"quarantined", "sync_containers"}, at[0]) {
 				files[at[0]+"/"+at[3]] = append(files[at[0]+"/"+at[3]], file{n.Name, at[4], name})
 			}

@@ -1,6 +1,7 @@
 package general
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"path"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"apus/faults/plan"
+	"apus/impl/daemon"
 	"apus/sim/disk"
 	ref "apus/sim/reference"
 	"apus/sim/scenario/harness"
@@ -103,8 +105,7 @@ func (c *toolCase) fitsNowhere(op ref.Op) bool {
 	return sized && c.exact && !slices.ContainsFunc(c.run.disks(), func(d *disk.Disk) bool { return d.Free().Bytes-reserved.Bytes >= int64(op.Size) })
 }
 
-// objectFiles lists the data files, metadata files and tombstones of a single node. Other deployments keep
-// tombstones for reclaim_age, and it returns nothing for them.
+// objectFiles lists the data files, metadata files and tombstones of a single node. It returns nothing for other deployments.
 func (r *run) objectFiles() (names []string) {
 	if r.deployment != singleNode {
 		return nil
@@ -131,4 +132,30 @@ func (c *toolCase) checkFreed() {
 	if c.run.report.Checks++; len(left) > 0 {
 		c.violate("space/kept", "a minute after everything was deleted, %d files remain, such as %s", len(left), left[0])
 	}
+}
+
+// checkPacked checks that the devices of a strong replicated cluster free their tombstones when they are short of inodes.
+func (c *toolCase) checkPacked(ctx context.Context) {
+	r := c.run
+	if total, _ := r.capacity(); c.full == nil || c.full.free.Inodes == total.Inodes {
+		return
+	}
+	if r.deployment != manual || c.policy.EC != nil {
+		return
+	}
+	for range 3 { // to revert handoffs, to make the primaries equal, and to pack
+		r.checkedSweep(ctx, sweep{kind: daemon.ObjectReplicator})
+	}
+	for i, n := range r.cluster.Nodes() {
+		err := harness.WalkFiles(r.cluster.Inspect(i), path.Join("/srv/node", n.Devices[0], r.cluster.Policies().ByName(c.policy.Name).DataDir()), func(name string) error {
+			if path.Ext(name) == ".ts" {
+				return fmt.Errorf("%s remains", name)
+			}
+			return nil
+		})
+		if r.report.Checks++; err != nil && !r.failed() {
+			c.violate("space/kept", "%s is short of inodes, but after three passes of its replicator: %v", n.Name, err)
+		}
+	}
+	r.countFault("tombstones-packed")
 }

@@ -180,6 +180,7 @@ func (c *toolCase) playTools(ctx context.Context, n int, rd toolRound) error {
 	}
 	if c.removed {
 		c.checkFreed()
+		c.checkPacked(ctx)
 		c.freeDisks()
 		c.recreate(ctx)
 	} else if rd.crash != nil || c.run.world.Stream(fmt.Sprint(c.stream, ", read-back ", n)).IntN(3) > 0 { // reads can repair what the next round would meet

@@ -120,12 +120,14 @@ func listFiles(fs host.FS, dir string) string {
 // files of the partition. If aged is set, it first invalidates all suffixes and also requires
 // that no tombstones remain. It skips the suffixes in except.
 func CompareSuffixHashes(ctx context.Context, c *cluster.Cluster, p partition, aged bool, r *engine.Report, except ...string) error {
-	disk := c.Inspect(p.node)
+	files := c.Inspect(p.node)
+	disk := check.Unpacked(files, path.Dir(path.Dir(p.dir())))
 	if aged {
 		suffixes, err := check.Suffixes(disk, p.dir())
 		if err != nil {
 			return err
 		}
+		disk = files        // a table keeps its expired records until it is rewritten
 		if suffixes != "" { // this invalidates them; the response is None
 			if _, err := replicate(ctx, c, p, suffixes); err != nil {
 				return err
