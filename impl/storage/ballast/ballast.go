@@ -34,6 +34,9 @@ import (
 // Dir is the name of the ballast's directory on a device.
 const Dir = "ballast"
 
+// TombstonesDir is the directory of packed tombstones, for which the ballast keeps its last inodes.
+const TombstonesDir = "tombstones"
+
 const (
 	// checkInterval is how long a process assumes that no other has drawn on a complete ballast.
 	checkInterval = time.Second
@@ -204,9 +207,9 @@ func grow(f host.File, size int64, st host.StatFS) error {
 }
 
 // releaseInode reports whether it has freed an inode.
-func (d *device) releaseInode() bool {
+func (d *device) releaseInode(leave int) bool {
 	have := d.inodes()
-	if len(have) == 0 || d.fs.Remove(d.inodeFile(have[len(have)-1])) != nil {
+	if len(have) <= leave || d.fs.Remove(d.inodeFile(have[len(have)-1])) != nil {
 		return false
 	}
 	d.awaitInode()
@@ -255,7 +258,7 @@ func (d *device) draw(need demand, failure error, call func() error) error {
 			if errors.Is(failure, host.ErrQuota) { // either may have run out
 				st.Avail, st.FilesFree = 0, 0
 			}
-			gotInode := need.lacksInode(st) && d.releaseInode()
+			gotInode := need.lacksInode(st) && d.releaseInode(need.inodesToLeave(target(st, d.limit)))
 			if need.lacksBytes(st) && shrink(bytes, step) {
 				step *= 2
 			} else if !gotInode {

@@ -107,6 +107,7 @@ func (s state) admits(p Priority, size int64) bool {
 type demand struct {
 	bytes int64
 	name  bool // it adds a name, for which tmpfs needs an inode even if the file has one
+	packs bool // the name is in TombstonesDir
 	xattr bool // it sets an attribute, for which a full device and a full inode report the same error
 }
 
@@ -118,6 +119,16 @@ const (
 	maxAttempts      = 16
 	maxXattrAttempts = 7
 )
+
+// inodesToLeave returns how many inodes of a ballast the call may not take. Only packing frees those of
+// tombstones, so a device on which other calls had taken the last would stay full.
+func (n demand) inodesToLeave(want amount) int {
+	const forPacking = 8
+	if n.packs {
+		return 0
+	}
+	return int(min(forPacking, want.inodes/16))
+}
 
 // unmet reports whether the result of an attempt is a reason for another.
 func (n demand) unmet(err error, attempt int) bool {

@@ -110,6 +110,11 @@ func (d *device) allocate(need demand, call func() error) error {
 	return d.draw(need, err, call)
 }
 
+// demandOf returns the demand of a call that adds a name. d may be nil.
+func (d *device) demandOf(name string) demand {
+	return demand{name: true, packs: d != nil && strings.HasPrefix(name[min(len(name), len(d.dir)-len(Dir)):], TombstonesDir)}
+}
+
 // freed follows a call that may have freed space, and passes on its result. d may be nil.
 func (d *device) freed(err error) error {
 	if d != nil && err == nil && !d.isSettled() {
@@ -118,8 +123,8 @@ func (d *device) freed(err error) error {
 	return err
 }
 
-func (d *device) open(call func() (host.File, error)) (f host.File, err error) {
-	err = d.allocate(demand{name: true}, func() error { f, err = call(); return err })
+func (d *device) open(name string, call func() (host.File, error)) (f host.File, err error) {
+	err = d.allocate(d.demandOf(name), func() error { f, err = call(); return err })
 	if err != nil || d == nil {
 		return f, err
 	}
@@ -131,22 +136,24 @@ func (b *FS) OpenFile(name string, flag int, perm fs.FileMode) (host.File, error
 	if flag == host.ReadOnly {
 		return b.FS.OpenFile(name, flag, perm)
 	}
-	return deviceOf(b, name).open(func() (host.File, error) { return b.FS.OpenFile(name, flag, perm) })
+	return deviceOf(b, name).open(name, func() (host.File, error) { return b.FS.OpenFile(name, flag, perm) })
 }
 
 // CreateUnnamed implements host.FS.
 func (b *FS) CreateUnnamed(dir string, perm fs.FileMode) (host.File, error) {
-	return deviceOf(b, dir).open(func() (host.File, error) { return b.FS.CreateUnnamed(dir, perm) })
+	return deviceOf(b, dir).open(dir, func() (host.File, error) { return b.FS.CreateUnnamed(dir, perm) })
 }
 
 // Mkdir implements host.FS.
 func (b *FS) Mkdir(name string, perm fs.FileMode) error {
-	return deviceOf(b, name).allocate(demand{name: true}, func() error { return b.FS.Mkdir(name, perm) })
+	d := deviceOf(b, name)
+	return d.allocate(d.demandOf(name), func() error { return b.FS.Mkdir(name, perm) })
 }
 
 // MkdirAll implements host.FS.
 func (b *FS) MkdirAll(name string, perm fs.FileMode) error {
-	return deviceOf(b, name).allocate(demand{name: true}, func() error { return b.FS.MkdirAll(name, perm) })
+	d := deviceOf(b, name)
+	return d.allocate(d.demandOf(name), func() error { return b.FS.MkdirAll(name, perm) })
 }
 
 // Link implements host.FS.
@@ -201,7 +208,7 @@ func (f *file) SetXattr(name string, value []byte) error {
 }
 
 func (f *file) LinkTo(name string) error {
-	return f.d.allocate(demand{name: true}, func() error { return f.File.LinkTo(name) })
+	return f.d.allocate(f.d.demandOf(name), func() error { return f.File.LinkTo(name) })
 }
 
 func (f *file) Truncate(size int64) error { return f.d.freed(f.File.Truncate(size)) }

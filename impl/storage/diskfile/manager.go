@@ -212,6 +212,8 @@ func (d *Device) commit(syncOwn, check func() error) error {
 	return d.group.Commit(syncOwn, d.syncAll, check)
 }
 
+func (d *Device) packedDir() string { return d.Path + "/" + ballast.TombstonesDir }
+
 func (d *Device) syncAll() error { return d.fs.SyncAll(d.Path) }
 
 // prepare replays the write-ahead log and, once, syncs anything that an earlier process left

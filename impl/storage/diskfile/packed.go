@@ -73,8 +73,6 @@ var packedWindows = sync.Pool{New: func() any { return new([packedWindow * packe
 
 func compareHashes(a, b swift.Hash) int { return bytes.Compare(a[:], b[:]) }
 
-func (d *Device) packedDir() string { return d.Path + "/tombstones" }
-
 func (d *Device) packedFile(p *policy.Policy) string { return d.packedDir() + "/" + p.DataDir() }
 
 // PackTombstones moves tombstones of a partition, as HashSum has found them, into the device's table.

@@ -1,6 +1,7 @@
 package diskfile_test
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 
@@ -8,7 +9,9 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/policy"
+	"apus/impl/storage/ballast"
 	"apus/impl/storage/diskfile"
+	"apus/sim/disk"
 )
 
 var strongPolicy = &policy.Policy{Strong: true}
@@ -60,5 +63,20 @@ func TestExpiryOfPackedTombstoneIsNoLoss(t *testing.T) {
 		table, err := host.ReadFile(w.host.FS, packedTable, 1<<20)
 		must(t, err)
 		require.Empty(t, table)
+	})
+}
+
+func TestPackingAfterOtherWritesDrainedTheBallast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := deviceWorld(t, device{Config: disk.Config{Size: 32 << 20, Inodes: 2048}, noLog: true}, 1)
+		w.start(t, ballast.Wrap(w.proc, w.cfg.Devices, ballast.DefaultLimit), true)
+		pack, d := packOne(t, w, 0), w.device(t)
+		ballast.Take(w.host.FS, d.Path)
+		var err error
+		for i := 0; err == nil; i++ {
+			err = w.host.FS.Mkdir(fmt.Sprint(d.Path, "/", i), 0o755)
+		}
+		must(t, pack())
+		require.Empty(t, objectFiles(t, w, d.Object(strongPolicy, 0, numbered(0))))
 	})
 }
