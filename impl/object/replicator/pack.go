@@ -7,7 +7,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"apus/impl/lib/caspaxos"
 	"apus/impl/object/repair"
+	"apus/impl/ring"
 	"apus/impl/storage/diskfile"
 )
 
@@ -89,6 +91,9 @@ func (p *pass) pack(ctx context.Context, j *repair.Job) {
 // a quarantine, leaves no record in the ballots, so no primary may still hold the deleted object.
 // Unlike SSYNC, comparing hashes needs no inode on the peer.
 func (p *pass) packable(ctx context.Context, j *repair.Job) ([]diskfile.Tombstone, error) {
+	if ok, err := primariesVote(j); !ok {
+		return nil, err
+	}
 	found, err := j.Device.LooseTombstones(ctx, j.Policy, j.Part)
 	if len(found) == 0 {
 		return nil, err
@@ -111,12 +116,29 @@ func (p *pass) packable(ctx context.Context, j *repair.Job) ([]diskfile.Tombston
 	return found, nil
 }
 
-// alignPacked lets packed tombstones follow a partition power increase.
+// primariesVote reports whether the partition's voters, as its device knows them, are its primaries.
+func primariesVote(j *repair.Job) (bool, error) {
+	a, err := j.Device.VotePartition(j.Policy, j.Part, &caspaxos.Request{Op: caspaxos.OpQuery, Device: j.Self.ID, Power: j.Ring.PartPower()})
+	if err != nil || !a.Joined || a.Config == nil {
+		return false, err
+	}
+	primaries := j.Ring.Primaries(j.Part)
+	noVoter := func(d *ring.Device) bool { return !a.Config.Has(d.ID) }
+	return len(a.Config.Members) == len(primaries) && !slices.ContainsFunc(primaries, noVoter), nil
+}
+
+// alignPacked lets packed tombstones follow a partition power increase, and tidies them once in a pass.
 func (p *pass) alignPacked(ctx context.Context, j *repair.Job) {
 	if len(j.Ring.Devices()) == 1 {
 		return
 	}
 	if err := j.Device.AlignPacked(ctx, j.Policy, j.Ring.PartPower()); err != nil {
 		p.LogLocalError(ctx, j, "Error assigning packed tombstones to partitions", err)
+	}
+	if _, done := p.tidied.LoadOrStore(packKeyOf(j), true); done {
+		return
+	}
+	if err := j.Device.TidyPacked(ctx, j.Policy, j.Ring.PartPower()); err != nil {
+		p.LogLocalError(ctx, j, "Error tidying packed tombstones", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/sim/disk"
 )
@@ -22,6 +23,10 @@ func afterDeletions(t *testing.T, test func(t *testing.T, c *cluster, short *nod
 		c := newCluster(t, 4, ringOf(4, 0, 1, 2))
 		defer c.close()
 		c.sw.Policies.Default().Strong = true
+		primaries := &cluster{t: t, ring: c.ring, nodes: c.nodes[:3]}
+		for part := range uint32(1 << power) {
+			primaries.makeVoters(part)
+		}
 		for _, n := range c.nodes[:3] {
 			for i := range deletions {
 				require.Equal(t, 404, n.do("DELETE", deletedName(i), 2, "", replicated...))
@@ -96,5 +101,36 @@ func TestTombstonesThatStayFiles(t *testing.T) {
 		short.do("DELETE", "only here", 2, "", replicated...)
 		short.pass("sync_method = ssync")
 		require.Len(t, short.files(), 1, "a primary lacks it")
+	})
+}
+
+func TestPeersRestoreDamagedPackedName(t *testing.T) {
+	afterDeletions(t, func(t *testing.T, c *cluster, short *node) {
+		short.packAll()
+		const file = "/srv/node/d1/tombstones/objects.names"
+		names, err := host.ReadFile(short.proc, file, 1<<20)
+		must(t, err)
+		names[20] ^= 1
+		must(t, host.ReplaceFile(short.proc, file, names))
+		short.pass()
+		require.Contains(t, fmt.Sprint(short.takeWarnings()), "names are damaged")
+		c.nodes[1].pass()
+		time.Sleep(time.Minute)
+		require.Len(t, short.files(), 1)
+		short.packAll()
+	})
+}
+
+func TestNoPackingWhileVotersAreNotThePrimaries(t *testing.T) {
+	afterDeletions(t, func(t *testing.T, c *cluster, short *node) {
+		for part := range uint32(1 << power) {
+			voters := *short.vote(part, caspaxos.Request{Op: caspaxos.OpQuery}).Config
+			voters.Epoch++
+			voters.Ring++
+			voters.Members = append(voters.Members, caspaxos.Member{ID: 3})
+			require.True(t, short.vote(part, caspaxos.Request{Op: caspaxos.OpJoin, Config: &voters}).Done)
+		}
+		short.pass()
+		require.Len(t, short.files(), deletions)
 	})
 }

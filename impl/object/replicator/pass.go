@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"apus/impl/host"
@@ -25,6 +26,7 @@ type pass struct {
 	// draining counts the handoff partitions that made progress in this pass and are still here.
 	draining atomic.Int64
 	packing  map[packKey]*packBatch
+	tidied   sync.Map // by packKey
 }
 
 // run makes a pass and reports whether it processed all jobs.
@@ -72,8 +74,11 @@ func (p *pass) processJob(ctx context.Context, j *repair.Job) {
 		p.revert(ctx, j)
 	default:
 		p.alignPacked(ctx, j)
+		wasDeferred := j.Deferred
 		p.update(ctx, j)
-		p.pack(ctx, j)
+		if j.Deferred == wasDeferred { // otherwise it runs again
+			p.pack(ctx, j)
+		}
 	}
 	took := watch.Elapsed()
 	p.Stats.Took(took)

@@ -2,6 +2,7 @@ package diskfile
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -41,11 +42,14 @@ func (o *Object) recordLoss(files []string) error {
 	})
 }
 
+// errLossNeeded keeps the file of a packed tombstone in a cluster, so that the record of a loss lasts until both expire.
+var errLossNeeded = errors.New("the record of a loss is still needed")
+
 // dropLoss drops the record of a loss that an expired tombstone supersedes, and reports whether the
 // tombstone may be reclaimed. The caller holds the object's lock, but not that of a ballots file.
 func (o *Object) dropLoss(tombstone *Name) bool {
 	err := o.markReclaimed(tombstone.Timestamp)
-	if err != nil {
+	if err != nil && !errors.Is(err, errLossNeeded) {
 		o.logReclaimError(err)
 	}
 	return err == nil
@@ -76,6 +80,9 @@ func (o *Object) markReclaimed(at swift.Timestamp) error {
 				return nil
 			}
 			continue
+		}
+		if !o.dev.m.cfg.PackTombstones && !o.dev.expired(at) {
+			return errLossNeeded
 		}
 		b, err := o.dev.lockState(key)
 		if err != nil || b == nil {

@@ -189,6 +189,15 @@ func (o *Object) mayBePacked() bool {
 
 // packed returns the timestamp of the object's tombstone in the table, or zero.
 func (o *Object) packed() (none swift.Timestamp, _ error) {
+	at, err := o.packedRecord()
+	if at.IsZero() || o.dev.expired(at) {
+		return none, err
+	}
+	return at, nil
+}
+
+// packedRecord is like packed, but also returns a tombstone that has expired.
+func (o *Object) packedRecord() (none swift.Timestamp, _ error) {
 	if !o.mayBePacked() {
 		return none, nil
 	}
@@ -216,8 +225,6 @@ func (o *Object) packed() (none swift.Timestamp, _ error) {
 			return none, err
 		}
 		switch t, side := searchPacked(window, o.hash); {
-		case side == 0 && o.dev.expired(t.Timestamp): // as is none
-			return none, nil
 		case side == 0:
 			return t.Timestamp, nil
 		case side < 0:

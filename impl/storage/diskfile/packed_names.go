@@ -91,6 +91,13 @@ func (r *namesReader) ReadAt(p []byte, at int64) (int, error) {
 	return len(p), nil
 }
 
+// damaged reports whether the lines differ from their checksum.
+func (r *namesReader) damaged() (bool, error) {
+	sum := crc32.NewIEEE()
+	_, err := io.Copy(sum, io.NewSectionReader(r, namesHeaderSize, r.size-namesHeaderSize))
+	return err == nil && sum.Sum32() != binary.BigEndian.Uint32(r.header[1:]), err
+}
+
 // scan visits the intact lines from an offset on, until visit returns false.
 func (r *namesReader) scan(at int64, visit func(swift.Hash, swift.Path) bool) error {
 	in := bufio.NewReaderSize(io.NewSectionReader(r, at, r.size-at), namesWindow)
@@ -227,7 +234,7 @@ func (v *packedView) suffixes(listed []string) ([]string, error) {
 
 // holds reports whether a suffix has a packed tombstone.
 func (v *packedView) holds(suffix string) (bool, error) {
-	return v.contains(suffix, func(at swift.Timestamp) bool { return !at.IsZero() })
+	return v.contains(suffix, func(at swift.Timestamp) bool { return !v.dev.expired(at) })
 }
 
 // hasAged reports whether a packed tombstone may have left a suffix hash through age, which invalidates nothing.
@@ -236,9 +243,10 @@ func (v *packedView) hasAged(suffix string) bool {
 	return aged
 }
 
+// contains reports whether an intact record of a suffix matches.
 func (v *packedView) contains(suffix string, matches func(swift.Timestamp) bool) (bool, error) {
 	for _, hash := range v.bySuffix[suffix] {
-		if at, err := v.dev.ObjectByHash(v.policy, v.partition, hash).packed(); err != nil || matches(at) {
+		if at, err := v.dev.ObjectByHash(v.policy, v.partition, hash).packedRecord(); err != nil || !at.IsZero() && matches(at) {
 			return err == nil, err
 		}
 	}

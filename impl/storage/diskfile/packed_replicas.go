@@ -134,11 +134,10 @@ func (d *Device) PackReplicated(ctx context.Context, p *policy.Policy, power int
 var errOutdatedPower = errors.New("the tombstones were packed under a higher partition power than that of the ring")
 
 // AlignPacked assigns the packed tombstones to the partitions of a ring with the given power.
-// It also frees their space once they have expired.
 func (d *Device) AlignPacked(ctx context.Context, p *policy.Policy, power int) error {
 	due := false
 	err := d.readNames(p, func(r *namesReader) error {
-		due = r.size > namesHeaderSize && (r.header.power() != power || d.expired(r.modified))
+		due = r.size > namesHeaderSize && r.header.power() != power
 		return nil
 	})
 	if due {
@@ -147,8 +146,50 @@ func (d *Device) AlignPacked(ctx context.Context, p *policy.Policy, power int) e
 	return wrapError("diskfile.AlignPacked", d.namesFile(p), err)
 }
 
+// TidyPacked frees the space of expired packed tombstones, and drops those with damaged names. It reads all names.
+func (d *Device) TidyPacked(ctx context.Context, p *policy.Policy, power int) error {
+	due := false
+	err := d.readNames(p, func(r *namesReader) (err error) {
+		if due = r.size > namesHeaderSize && d.expired(r.modified); !due {
+			due, err = r.damaged()
+		}
+		return err
+	})
+	if due {
+		err = d.editNamed(ctx, p, power, func(packedTable, map[swift.Hash]swift.Path) {})
+	}
+	return wrapError("diskfile.TidyPacked", d.namesFile(p), err)
+}
+
+// dropUnnamed drops the records without a name if the names are damaged, so that peers send them again.
+// It must finish before the names are rewritten, which hides the damage.
+func (d *Device) dropUnnamed(ctx context.Context, p *policy.Policy, power int) error {
+	damaged := false
+	err := d.readNames(p, func(r *namesReader) (err error) { damaged, err = r.damaged(); return err })
+	if !damaged {
+		return err
+	}
+	return d.editPacked(ctx, d.packedFile(p), func(table packedTable) error {
+		return d.readNames(p, func(r *namesReader) error {
+			unnamed, left := maps.Clone(table), suffixSet{}
+			if err := r.scan(namesHeaderSize, func(hash swift.Hash, _ swift.Path) bool { delete(unnamed, hash); return true }); err != nil {
+				return err
+			}
+			for _, hash := range slices.SortedFunc(maps.Keys(unnamed), compareHashes) {
+				delete(table, hash)
+				left.add(hash, power)
+			}
+			d.m.host.Log.Error("tombstones are lost, because their names are damaged", "path", d.namesFile(p), "count", len(unnamed))
+			return d.invalidateMoved(p, left, nil)
+		})
+	})
+}
+
 // editNamed changes a table and its names. The names are written first, because one without a record means nothing.
 func (d *Device) editNamed(ctx context.Context, p *policy.Policy, power int, edit func(packedTable, map[swift.Hash]swift.Path)) error {
+	if err := d.dropUnnamed(ctx, p, power); err != nil {
+		return err
+	}
 	return d.editPacked(ctx, d.packedFile(p), func(table packedTable) error {
 		names, left, entered, before := map[swift.Hash]swift.Path{}, suffixSet{}, suffixSet{}, power
 		err := d.readNames(p, func(r *namesReader) error {

@@ -60,6 +60,10 @@ func TestExpiryOfPackedTombstoneIsNoLoss(t *testing.T) {
 		must(t, err)
 		require.Empty(t, left)
 		must(t, w.device(t).AlignPacked(t.Context(), strongPolicy, 0))
+		kept, err := host.ReadFile(w.host.FS, packedTable, 1<<20)
+		must(t, err)
+		require.NotEmpty(t, kept, "a catch-up does not depend on the cleanup")
+		must(t, w.device(t).TidyPacked(t.Context(), strongPolicy, 0))
 		table, err := host.ReadFile(w.host.FS, packedTable, 1<<20)
 		must(t, err)
 		require.Empty(t, table)
@@ -78,5 +82,16 @@ func TestPackingAfterOtherWritesDrainedTheBallast(t *testing.T) {
 		}
 		must(t, pack())
 		require.Empty(t, objectFiles(t, w, d.Object(strongPolicy, 0, numbered(0))))
+	})
+}
+
+func TestDamagedPackedRecordIsALoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := deviceWorld(t, device{noLog: true}, 1)
+		must(t, packOne(t, w, 0)())
+		must(t, host.ReplaceFile(w.host.FS, packedTable, make([]byte, 36)))
+		wrong, _, err := w.device(t).VerifyHashes(t.Context(), strongPolicy, 0)
+		must(t, err)
+		require.Equal(t, 1, wrong)
 	})
 }

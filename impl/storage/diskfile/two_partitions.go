@@ -323,12 +323,17 @@ func (d *Device) forEachOtherLink(ctx context.Context, p *policy.Policy, partiti
 // OwnSuffixes is Suffixes without those that hold nothing but the links of another partition power.
 func (d *Device) OwnSuffixes(p *policy.Policy, partition uint32, power int) ([]string, error) {
 	suffixes, err := d.Suffixes(p, partition)
+	packed := d.packedView(p, partition)
 	return slices.DeleteFunc(suffixes, func(suffix string) (onlyLinks bool) {
 		for o, err := range d.inSuffix(p, partition, suffix) {
 			if onlyLinks = err == nil && IsOtherLink(o.hash, partition, power); !onlyLinks {
 				break
 			}
 		}
-		return onlyLinks
+		if !onlyLinks || packed.refresh() != nil {
+			return false
+		}
+		holds, err := packed.holds(suffix)
+		return err == nil && !holds
 	}), err
 }
