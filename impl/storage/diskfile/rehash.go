@@ -96,6 +96,7 @@ type rehash struct {
 	gone   int  // wrong suffixes without recent writes
 	full   bool // the device had no space to save the hashes
 
+	emptied    []string    // with Config.PackTombstones, the suffix directories that have lost a hash directory
 	tombstones []Tombstone // in the rehashed suffixes, with Config.PackTombstones
 }
 
@@ -166,6 +167,14 @@ func (r *rehash) run(ctx context.Context) (saved bool, err error) {
 // saveUnlessPackable saves the table, with no hash for the suffixes that have tombstones to pack. Every rehash
 // then finds these until they are packed, and the removal of their files leaves no stale hash after a crash.
 func (r *rehash) saveUnlessPackable(before []byte) (saved bool, err error) {
+	if len(r.emptied) > 0 { // a power cut must not bring back a file that the saved hashes omit
+		for _, dir := range append(slices.Compact(r.emptied), r.part) {
+			if err := r.dev.fs.SyncDir(dir); err != nil && !notExist(err) {
+				return false, err
+			}
+		}
+		r.emptied = nil
+	}
 	if len(r.tombstones) > 0 {
 		complete := maps.Clone(r.table.suffixes)
 		defer func() { r.table.suffixes = complete }()
@@ -434,6 +443,9 @@ func (r *rehash) hashObject(dir string, sum *suffixSum) error {
 	}
 	if t := have.Tombstone; t != nil && err == nil && r.dev.m.cfg.PackTombstones && o.mayBePacked() {
 		r.tombstones = append(r.tombstones, Tombstone{o.hash, t.Timestamp})
+	}
+	if len(files) > 0 && r.dev.m.cfg.PackTombstones && cmp.Or(have.Tombstone, have.Data) == nil {
+		r.emptied = append(r.emptied, path.Dir(dir))
 	}
 	if err := r.packed.complete(o, &have); err != nil {
 		return err
