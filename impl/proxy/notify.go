@@ -125,9 +125,8 @@ func (c *call) objectWriteHeaders(t target, replicas int, x queueEntry) ([]http.
 		// Assign in reverse order to spread the work.
 		assignExpirerUpdate(headers[replicas-1-i%replicas], x.nodes[i%len(x.nodes)], x)
 	}
-	if c.stamped && c.req.Method == http.MethodDelete {
-		// The expirer and the reconciler retry with the same timestamp, which updates no container
-		// once the tombstone has spread. Any server that stores it must therefore send the row.
+	if c.req.Method == http.MethodDelete || t.policy.EC == nil {
+		// The same holds for a tombstone or a replica, so any server that stores one must send the row.
 		n = max(n, replicas)
 	}
 	senders := c.sendersPerContainer(t, replicas)
