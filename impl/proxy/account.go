@@ -282,11 +282,13 @@ func (c *call) createAccount() bool {
 	c.identify(h)
 	// The request's own timestamp may be far in the past.
 	h["X-Timestamp"] = []string{c.nextStamp().Internal()}
-	nodes := c.nodes(r, p)
-	resp := c.sendToAll(nodes, p, http.MethodPut, repeat(h, nodes.Replicas()), nil)
+	own := &call{Server: c.Server, ctx: c.ctx, req: c.req, path: p} // a new account is no effect of the request's write
+	nodes := own.nodes(r, p)
+	resp := own.sendToAll(nodes, p, http.MethodPut, repeat(h, nodes.Replicas()), nil)
 	defer resp.Discard()
 	info.Clear(c.ctx, c.req, p)
 	if !resp.OK() {
+		c.refusals.Inherit(&own.refusals)
 		c.log().Warn("cannot auto-create account", "account", p.Account, "status", resp.Status)
 	}
 	return resp.OK()

@@ -18,6 +18,9 @@ type Refusals struct {
 	inDoubt atomic.Bool
 }
 
+// Inherit notes the full device, if any, that has refused a step before the write.
+func (r *Refusals) Inherit(step *Refusals) { r.device.CompareAndSwap(nil, step.device.Load()) }
+
 // FullDevice returns the name of a device that had no space for the write, or "" if there is none or if
 // any node may have stored the write.
 func (r *Refusals) FullDevice() string {
