@@ -10,7 +10,7 @@ import (
 
 // The headings of "apus --help".
 const (
-	mainGroup   = "Start here:"
+	mainGroup   = "Available Commands:" // as in earlier releases; scripts look for it
 	repairGroup = "Repair and maintenance:"
 	daemonGroup = "Servers and background daemons:"
 	swiftGroup  = "Swift's tools, also installed as swift-NAME:"
