@@ -105,13 +105,16 @@ func (m *uploadManager) openUpload(id string, marker *web.Request, bucket *info.
 		record.Generation = multipart.GenerationOf(bucket)
 		marker.Header.Set(listingOverride, marker.Header.Get(listingOverride)+"; "+multipart.GenerationParameter+string(record.Generation))
 	}
-	if _, err := c.uploadStore().Save(c.ctx, record); err != nil {
+	record, err := c.uploadStore().Save(c.ctx, record)
+	if err != nil {
 		return err
 	}
 	marker.Header.Set("X-Timestamp", swift.TimestampOf(now).Internal())
 	resp, err := c.do(marker)
 	if err == nil {
 		err = m.ensureListed(marker, resp, 0)
+	} else if hasErrorCode(err, s3err.StorageFull) { // no node has the marker
+		_ = c.uploadStore().DeleteRecord(c.ctx, record) // otherwise the collector's sweep does
 	}
 	if err == nil {
 		resp.Discard()
