@@ -227,6 +227,11 @@ func (e *exchange) checkReplicas(alone bool) {
 			copies[w.object]++
 		}
 	}
+	for _, c := range changes { // a proxy can learn by a later read that these have stored an effect
+		if c.isEffect && c.lostRow.Load() && copies[c.object] > 0 {
+			copies[c.object]++
+		}
+	}
 	if counts := slices.Collect(maps.Values(copies)); len(puts) == 0 || len(counts) > 0 && slices.Min(counts) < quorum {
 		e.bucket.violate("copies/few", "%v, although the numbers of copies are %v", rec, copies)
 	}
