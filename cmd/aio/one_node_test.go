@@ -43,7 +43,7 @@ func TestOneNodeFreesSpace(t *testing.T) {
 			conf := filepath.Join(cfg.Dir, "etc/node1/object-server.conf")
 			text, err := os.ReadFile(conf)
 			require.NoError(t, err)
-			require.NoError(t, os.WriteFile(conf, regexp.MustCompile(`(?m)^(\w*(interval|grace)) = [12].$`).ReplaceAll(text, []byte("$1 = 1")), 0o600))
+			require.NoError(t, os.WriteFile(conf, regexp.MustCompile(`(?m)^(\w*(interval|grace)) = ([12].|5)$`).ReplaceAll(text, []byte("$1 = 1")), 0o600))
 			c = aiotest.Start(t, cfg)
 			require.EventuallyWithT(t, func(t *assert.CollectT) {
 				suffixes, _ := filepath.Glob(filepath.Join(cfg.Dir, "srv/node1/d1/objects/*/???"))

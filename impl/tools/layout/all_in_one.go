@@ -106,7 +106,7 @@ func (a AllInOne) collectorOptions() []string {
 	case a.InMemory: // memory is scarce
 		return []string{"s3_parts_interval = 1", "s3_parts_grace = 3", "s3_parts_sweep_interval = 300", "s3_parts_min_free_percent = 50", "versioning_interval = 15"}
 	case a.Nodes == 1: // there is no replication to wait for
-		return []string{"s3_parts_interval = 10", "s3_parts_grace = 25", "s3_parts_sweep_interval = 3600", "versioning_interval = 15"}
+		return []string{"s3_parts_interval = 5", "s3_parts_grace = 25", "s3_parts_sweep_interval = 3600", "versioning_interval = 15"}
 	}
 	return []string{"s3_parts_interval = 10", "s3_parts_grace = 30", "s3_parts_sweep_interval = 3600", "versioning_interval = 30"}
 }
