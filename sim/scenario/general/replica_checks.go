@@ -273,7 +273,7 @@ func (e *exchange) checkQuorum(rec *reference.Record) {
 	r.replicas.mu.Unlock()
 	nodes, most := map[swift.Path][]string{}, 0
 	for _, c := range changes {
-		accepted := c.acknowledged() || c.status.Load() == http.StatusConflict
+		accepted := (c.acknowledged() || c.status.Load() == http.StatusConflict) && !e.mayBelongToFailure(c.object)
 		if c.server == server && e.bucket.owns(c.object.Container) && accepted && !slices.Contains(nodes[c.object], c.node) {
 			nodes[c.object] = append(nodes[c.object], c.node)
 			most = max(most, len(nodes[c.object]))
@@ -284,6 +284,12 @@ func (e *exchange) checkQuorum(rec *reference.Record) {
 	if (most > 0 || stores) && most < quorum {
 		e.bucket.violate("copies/few", "%v, although only these nodes have accepted it: %v", rec, nodes)
 	}
+}
+
+// mayBelongToFailure reports whether an object is a key for which a bulk request has failed, or a version of it.
+func (e *exchange) mayBelongToFailure(p swift.Path) bool {
+	key, _, _ := strings.Cut(strings.TrimPrefix(p.Object, swift.Reserved), swift.Reserved)
+	return slices.ContainsFunc(e.records, func(rec *reference.Record) bool { return rec.Key == key && !rec.Result.OK() })
 }
 
 // checkBucketDeletion reports a container server that has accepted a deletion which a majority has refused. It has
