@@ -67,7 +67,7 @@ func (r *parser) conditions(n *node) (out []condition, err error) {
 		}
 		for _, k := range m.members {
 			c := of
-			if c.key, err = r.readKey(k.name); err != nil {
+			if c.key, err = readKey(k.name); err != nil {
 				return nil, err
 			}
 			if err := r.values(&c, &k.node); err != nil {
@@ -120,9 +120,13 @@ func (r *parser) values(c *condition, n *node) error {
 }
 
 // holds reports whether the request satisfies the condition. A negated condition holds if the
-// key is absent.
+// key is absent. If its value is unknown, the condition holds only in a Deny.
 func (e *evaluation) holds(c *condition) bool {
-	got := e.values(c.key)
+	got, known := e.values(c.key)
+	if !known {
+		return e.statement.deny
+	}
+	e.negated = c.negated
 	matches := func(text string) bool {
 		return slices.ContainsFunc(c.values, func(v value) bool { return e.charge(1) && v.match(text, e) })
 	}

@@ -1,15 +1,18 @@
 package policy
 
 import (
+	"errors"
+	"regexp"
 	"strings"
-
-	"apus/impl/middleware/s3api/s3err"
 )
 
-// keys holds the supported condition keys, which are case-insensitive.
+// ErrUnknown is the error of Request.Value for a key whose value, or whether it has one, cannot be known.
+var ErrUnknown = errors.New("the value of the condition key is unknown")
+
+// keys holds the condition keys that Request.Value provides, which are case-insensitive.
 var keys = set(
 	"aws:CurrentTime aws:EpochTime aws:PrincipalAccount aws:PrincipalArn aws:Referer aws:SecureTransport aws:SourceIp aws:UserAgent "+
-		"aws:userid aws:username",
+		"aws:TokenIssueTime aws:userid aws:username sts:ExternalId sts:RoleSessionName",
 	"s3:authType s3:delimiter s3:if-match s3:if-none-match s3:max-keys s3:prefix s3:signatureAge s3:signatureversion s3:VersionId "+
 		"s3:object-lock-legal-hold s3:object-lock-mode s3:object-lock-remaining-retention-days s3:object-lock-retain-until-date "+
 		"s3:x-amz-acl s3:x-amz-content-sha256 s3:x-amz-copy-source s3:x-amz-grant-full-control s3:x-amz-grant-read "+
@@ -17,6 +20,37 @@ var keys = set(
 		"s3:x-amz-server-side-encryption s3:x-amz-server-side-encryption-aws-kms-key-id "+
 		"s3:x-amz-server-side-encryption-customer-algorithm s3:x-amz-storage-class s3:RequestObjectTagKeys",
 )
+
+// absentKeys holds the keys that only requests through another of Amazon's services, or through an access point, have.
+var absentKeys = set(
+	"aws:CalledVia aws:CalledViaFirst aws:CalledViaLast aws:PrincipalServiceName aws:PrincipalServiceNamesList kms:ViaService",
+	"aws:SourceAccount aws:SourceArn aws:SourceOrgID aws:SourceOrgPaths aws:SourceOwner",
+	"s3:AccessPointNetworkOrigin s3:DataAccessPointAccount s3:DataAccessPointArn",
+)
+
+// serviceKey matches the keys that are not PROVIDER:CLAIM. A provider's host may be followed by a port.
+var serviceKey = regexp.MustCompile(`^(aws|iam|jwt|kms|ldap|s3|saml|sts):\D`)
+
+// lookUp returns the values of a key in a kind of policy.
+func (r *Request) lookUp(key string, in attachedTo) ([]string, error) {
+	switch {
+	case keys[key], isTag(key):
+		return r.Value(key)
+	case absentKeys[key]:
+		return nil, nil
+	case key == "aws:principalisawsservice" && r.Principal.Key == "":
+		return nil, nil
+	case key == "aws:principalisawsservice", key == "aws:viaawsservice":
+		return []string{"false"}, nil
+	case in == trustPolicy && !serviceKey.MatchString(key):
+		return r.Value(key)
+	}
+	return nil, ErrUnknown
+}
+
+func isTag(key string) bool {
+	return strings.HasPrefix(key, ExistingTag) || strings.HasPrefix(key, RequestTag)
+}
 
 // hasSpellings reports whether the values of a key are spellings of one name: a condition matches
 // any of them, and a variable expands to the first.
@@ -52,21 +86,13 @@ func normalizeKey(key string) string {
 	return name
 }
 
-// readKey normalizes a condition key and rejects unsupported ones.
-func (r *parser) readKey(text string) (string, error) {
+// readKey normalizes a condition key, which must have the form SERVICE:NAME, SERVICE:NAME/TAG or PROVIDER:CLAIM.
+func readKey(text string) (string, error) {
 	key := normalizeKey(text)
-	name, tag, _ := strings.Cut(key, "/")
-	switch {
-	case keys[key], tag != "" && (name+"/" == ExistingTag || name+"/" == RequestTag):
-		return key, nil
-	case r.kind != bucketPolicy && key == "aws:tokenissuetime", r.kind == trustPolicy && (key == "sts:externalid" || key == "sts:rolesessionname"):
-		return key, nil
-	case strings.HasPrefix(key, "aws:"), strings.HasPrefix(key, "s3:"), r.kind != bucketPolicy && strings.HasPrefix(key, "sts:"):
-		return "", s3err.NotImplemented.WithMessage("Conditions on %s are not supported.", text)
-	case r.kind == trustPolicy && strings.Contains(key, ":"): // ISSUER:CLAIM
-		return key, nil
+	if service, name, _ := strings.Cut(key, ":"); service == "" || name == "" || key == ExistingTag || key == RequestTag {
+		return "", malformed("Policy has an invalid condition key: %s", text)
 	}
-	return "", malformed("Policy has an invalid condition key: %s", text)
+	return key, nil
 }
 
 // Anonymous is the value of aws:userid and aws:PrincipalAccount in an unsigned request.

@@ -87,7 +87,7 @@ func (r *parser) statement(n *node) (*statement, error) {
 	if n.kind != kindObject {
 		return nil, malformed("Policy has a statement that is not an object")
 	}
-	s := &statement{}
+	s := &statement{in: r.kind}
 	seen := map[string]bool{}
 	for _, m := range n.members {
 		kind := strings.TrimPrefix(m.name, "Not")
@@ -175,10 +175,10 @@ func (r *parser) resources(n *node, not bool) (patterns, error) {
 	return out, err
 }
 
-// checkVariables rejects unsupported variables.
+// checkVariables rejects variables that are not condition keys.
 func (r *parser) checkVariables(text string) error {
 	for _, v := range compile(text, false, r.variables).vars {
-		if _, err := r.readKey(v.key); err != nil {
+		if _, err := readKey(v.key); err != nil {
 			return err
 		}
 	}

@@ -26,10 +26,21 @@ type placeholder struct {
 	optional      bool
 }
 
+// presence says whether a request has a value for a key.
+type presence int
+
+const (
+	absent presence = iota
+	present
+	unknown
+)
+
 // variables is the request against which a pattern is matched.
 type variables interface {
 	// variable returns the value of a key.
-	variable(key string) (string, bool)
+	variable(key string) (string, presence)
+	// unknownMatches reports whether a pattern with an unknown variable counts as matching.
+	unknownMatches() bool
 	// charge accounts for steps of matching, and reports whether more are allowed.
 	charge(steps int) bool
 }
@@ -92,8 +103,10 @@ func (p *pattern) match(text string, vars variables) bool {
 }
 
 func (p *pattern) matchRunes(text []rune, vars variables) bool {
-	runes, ok := p.expand(vars)
-	if !ok || vars != nil && !vars.charge(1) {
+	runes, state := p.expand(vars)
+	if state == unknown {
+		return vars.unknownMatches()
+	} else if state == absent || vars != nil && !vars.charge(1) {
 		return false
 	}
 	matched, steps := glob(runes, text)
@@ -102,8 +115,10 @@ func (p *pattern) matchRunes(text []rune, vars variables) bool {
 
 // matchesAnyWith reports whether the pattern matches some text that begins with prefix.
 func (p *pattern) matchesAnyWith(prefix []rune, vars variables) bool {
-	runes, ok := p.expand(vars)
-	if !ok || !vars.charge(len(prefix)) {
+	runes, state := p.expand(vars)
+	if state == unknown {
+		return vars.unknownMatches()
+	} else if state == absent || !vars.charge(len(prefix)) {
 		return false
 	}
 	for i, r := range prefix {
@@ -114,9 +129,9 @@ func (p *pattern) matchesAnyWith(prefix []rune, vars variables) bool {
 	return true
 }
 
-func (p *pattern) expand(vars variables) ([]rune, bool) {
+func (p *pattern) expand(vars variables) ([]rune, presence) {
 	if len(p.vars) == 0 {
-		return p.runes, true
+		return p.runes, present
 	}
 	var out []rune
 	next := 0
@@ -127,12 +142,11 @@ func (p *pattern) expand(vars variables) ([]rune, bool) {
 		}
 		v := p.vars[next]
 		next++
-		value, ok := vars.variable(v.key)
-		if !ok && !v.optional {
-			return nil, false
-		}
-		if !ok {
+		value, state := vars.variable(v.key)
+		if state == absent && v.optional {
 			value = v.fallback
+		} else if state != present {
+			return nil, state
 		}
 		piece := []rune(value)
 		if p.fold {
@@ -140,7 +154,7 @@ func (p *pattern) expand(vars variables) ([]rune, bool) {
 		}
 		out = append(out, piece...)
 	}
-	return out, true
+	return out, present
 }
 
 func toLower(text []rune) []rune {

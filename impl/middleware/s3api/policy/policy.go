@@ -1,11 +1,14 @@
 // Package policy implements Amazon's policy language, for buckets, users, sessions and the trust of
 // roles: it parses policy documents and evaluates requests against them.
 //
-// A document is rejected if any part of it cannot be enforced, so nothing in it is ever
-// ignored.
+// Nothing in a document is ignored in a way that gives a right: what cannot be enforced is rejected,
+// or else counts against the request.
 //
 // # Condition keys
 //
+//   - A value is present, absent or unknown. A condition on an unknown value holds in a Deny and
+//     not in an Allow, whatever its operator, and so does a pattern with an unknown variable. Keys
+//     that are not implemented are unknown.
 //   - In an unsigned request, aws:userid and aws:PrincipalAccount are anonymous. Unlike at Amazon,
 //     the policy must also allow the request if these keys are absent, so that a Null condition
 //     excludes anonymous clients. A condition that accepts anonymous does not keep a statement from
@@ -49,6 +52,7 @@ package policy
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -86,7 +90,7 @@ type Request struct {
 	ARN       string // identifies a resource of another service
 	Principal Principal
 	// Value returns the values of a condition key, or none if the request lacks it. Keys are
-	// in lower case, except for tag names.
+	// in lower case, except for tag names. It returns ErrUnknown if it cannot tell.
 	Value func(key string) ([]string, error)
 	// Steps, if set, counts the work of matching for all decisions of one client request.
 	Steps *atomic.Int64
@@ -96,6 +100,7 @@ type Request struct {
 
 type statement struct {
 	name       string // for messages
+	in         attachedTo
 	deny       bool
 	principals principals
 	actions    patterns
@@ -125,8 +130,8 @@ func (p *patterns) matchPrefix(prefix []rune, all bool, vars variables) bool {
 }
 
 // Decide evaluates all statements, including those of the caller's Rights. A Deny overrides any Allow, and
-// a session is denied what its session policy does not allow. If Value fails or a limit is exceeded,
-// Decide returns an error and the decision must not be used.
+// a session is denied what its session policy does not allow. If a limit is exceeded, or Value fails
+// other than with ErrUnknown, Decide returns an error and the decision must not be used.
 func (p *Policy) Decide(r *Request) (Decision, error) {
 	e := &evaluation{Request: r, action: []rune(strings.ToLower(cmp.Or(r.Service, "s3") + ":" + r.Action))}
 	switch {
@@ -145,7 +150,7 @@ func (p *Policy) Decide(r *Request) (Decision, error) {
 		rights = *p.rights
 	}
 	d, by := NoDecision, (*statement)(nil)
-	if by = cmp.Or(e.find(true, p), e.find(true, rights.Policies...), e.find(true, rights.Session)); by != nil {
+	if by = e.findDeny(p, rights); by != nil {
 		d = Deny
 	} else if rights.Session != nil && e.find(false, rights.Session) == nil {
 		d, r.Reason = Deny, "the session policy does not allow it"
@@ -154,10 +159,22 @@ func (p *Policy) Decide(r *Request) (Decision, error) {
 	}
 	if e.err != nil {
 		return Deny, e.err
+	} else if by != nil && e.unknownKey != "" {
+		r.Reason = by.name + " denies it, since the value of " + e.unknownKey + " is unknown"
 	} else if by != nil {
 		r.Reason = by.name + " denies it"
 	}
 	return d, nil
+}
+
+// findDeny returns the first Deny that applies, which is then the last statement evaluated.
+func (e *evaluation) findDeny(p *Policy, rights Rights) *statement {
+	if s := e.find(true, p); s != nil {
+		return s
+	} else if s := e.find(true, rights.Policies...); s != nil {
+		return s
+	}
+	return e.find(true, rights.Session)
 }
 
 // find returns the first Deny, or Allow, that applies. Policies may be nil.
@@ -204,6 +221,10 @@ type evaluation struct {
 	expanded         int   // bytes that variables have expanded to
 	steps            *atomic.Int64
 	ownSteps         atomic.Int64
+
+	statement  *statement // the one being evaluated
+	negated    bool       // its element being evaluated holds if no pattern matches
+	unknownKey string     // the last of its keys whose value was unknown
 }
 
 // maxSteps bounds the matching for one client request to a fraction of a second. Wildcards take
@@ -222,34 +243,43 @@ func (e *evaluation) charge(steps int) bool {
 const maxExpanded = 32 << 10
 
 func (e *evaluation) applies(s *statement) bool {
+	e.statement, e.unknownKey = s, ""
 	return s.actions.match(e.action, e) && e.hasResource(s) && !slices.ContainsFunc(s.conditions, func(c condition) bool { return !e.holds(&c) })
 }
 
 func (e *evaluation) hasResource(s *statement) bool {
-	if e.Prefix {
+	if e.negated = s.resources.not; e.Prefix {
 		return s.resources.matchPrefix(e.resource, !s.deny, e)
 	}
 	return s.resources.match(e.resource, e)
 }
 
-func (e *evaluation) values(key string) []string {
+func (e *evaluation) unknownMatches() bool { return e.statement.deny != e.negated }
+
+func (e *evaluation) values(key string) (values []string, known bool) {
 	if e.err != nil {
-		return nil
+		return nil, true
 	}
-	var values []string
-	values, e.err = e.Value(key)
-	return values
+	values, err := e.lookUp(key, e.statement.in)
+	if errors.Is(err, ErrUnknown) {
+		e.unknownKey = key
+		return nil, false
+	}
+	e.err = err
+	return values, true
 }
 
 // variable returns the expansion of ${key}, which must have a single value.
-func (e *evaluation) variable(key string) (string, bool) {
-	values := e.values(key)
-	if len(values) == 0 || len(values) > 1 && !hasSpellings(key) {
-		return "", false
+func (e *evaluation) variable(key string) (string, presence) {
+	values, known := e.values(key)
+	if !known {
+		return "", unknown
+	} else if len(values) == 0 || len(values) > 1 && !hasSpellings(key) {
+		return "", absent
 	}
 	if e.expanded += len(values[0]); e.expanded > maxExpanded {
 		e.err = s3err.AccessDenied.WithMessage("The variables of the bucket's policy expand to more than %d bytes in this request.", maxExpanded)
-		return "", false
+		return "", absent
 	}
-	return values[0], true
+	return values[0], present
 }

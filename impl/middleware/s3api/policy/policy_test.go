@@ -62,7 +62,7 @@ func TestRefused(t *testing.T) {
 		{"other service", statementOf(allowAll + `"Action":"ec2:*","Resource":"arn:aws:s3:::b"`), s3err.MalformedPolicy},
 		{"other bucket", statementOf(allowAll + `"Action":"s3:GetObject","Resource":"arn:aws:s3:::c/*"`), s3err.MalformedPolicy},
 		{"no ARN", statementOf(allowAll + `"Action":"s3:GetObject","Resource":"b/*"`), s3err.MalformedPolicy},
-		{"unknown variable", statementOf(allowAll + `"Action":"s3:GetObject","Resource":"arn:aws:s3:::b/${aws:PrincipalTag/x}"`), s3err.NotImplemented},
+		{"invalid variable", statementOf(allowAll + `"Action":"s3:GetObject","Resource":"arn:aws:s3:::b/${username}"`), s3err.MalformedPolicy},
 		{"too long", statementOf(allowAll + reading + `,"Sid":"` + strings.Repeat("x", MaxSize) + `"`), s3err.MalformedPolicy},
 		{"too deep", strings.Repeat(`{"Statement":[`, 5000), s3err.MalformedPolicy},
 	} {
@@ -82,8 +82,8 @@ func TestRefusedConditions(t *testing.T) {
 		`"BinaryEquals":{"aws:username":"eA=="}`:      s3err.NotImplemented,
 		`"NullIfExists":{"aws:username":"true"}`:      s3err.MalformedPolicy,
 		`"StringEquals":{"username":"x"}`:             s3err.MalformedPolicy,
-		`"StringEquals":{"aws:SourceVpc":"x"}`:        s3err.NotImplemented,
-		`"StringEquals":{"s3:ExistingObjectTag/":""}`: s3err.NotImplemented,
+		`"StringEquals":{"aws:":"x"}`:                 s3err.MalformedPolicy,
+		`"StringEquals":{"s3:ExistingObjectTag/":""}`: s3err.MalformedPolicy,
 		`"StringEquals":{}`:                           s3err.MalformedPolicy,
 		`"StringEquals":{"aws:username":[]}`:          s3err.MalformedPolicy,
 		`"StringEquals":{"aws:username":null}`:        s3err.MalformedPolicy,
@@ -254,8 +254,8 @@ func TestConditions(t *testing.T) {
 	}
 }
 
-// If a condition value cannot be determined, Decide fails and denies.
-func TestUnknownValue(t *testing.T) {
+// If a condition value cannot be read, Decide fails and denies.
+func TestFailedValue(t *testing.T) {
 	lost := errors.New("lost")
 	for _, effect := range []string{"Allow", "Deny"} {
 		p := parse(t, statementOf(`"Effect":"`+effect+`","Principal":"*",`+reading+`,"Condition":{"StringNotEquals":{"s3:ExistingObjectTag/a":"b"}}`))

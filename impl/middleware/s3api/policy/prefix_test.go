@@ -10,8 +10,9 @@ import (
 
 type noVariables struct{}
 
-func (noVariables) variable(string) (string, bool) { return "", false }
-func (noVariables) charge(int) bool                { return true }
+func (noVariables) variable(string) (string, presence) { return "", absent }
+func (noVariables) unknownMatches() bool               { return false }
+func (noVariables) charge(int) bool                    { return true }
 
 // matchPrefix never claims too much for an Allow or too little for a Deny, compared with trying the keys one by one.
 func TestMatchPrefix(t *testing.T) {
