@@ -38,6 +38,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/middleware"
 	"apus/impl/middleware/iam/directory"
+	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
 	"apus/impl/swift/acl"
@@ -261,6 +262,7 @@ func (s *Service) Bind(ctx context.Context, req *web.Request, principals []strin
 func (s *Service) bind(ctx context.Context, req *web.Request, principals []string) (ids []string, accounts map[string]*directory.Record, err error) {
 	const maxPrincipals = 200
 	store, accounts, count := s.store(req), map[string]*directory.Record{}, 0
+	var withPath, misplaced []string // the IDs that the policy names with their own path, and with another
 	for _, text := range principals {
 		arn, ok := s.principalARN(text)
 		if !ok {
@@ -280,10 +282,21 @@ func (s *Service) bind(ctx context.Context, req *web.Request, principals []strin
 		} else if arn.Kind != iamapi.Root {
 			r, err = store.Get(ctx, r.Child(directory.Kind(arn.Kind), arn.Base()))
 		}
-		if err != nil {
+		switch {
+		case err != nil:
 			return nil, nil, s.refusal(req, err)
-		} else if r.Exists() {
+		case !r.Exists():
+		case arn.Name == arn.Base():
 			ids = append(ids, r.ID)
+		case strings.EqualFold(arn.Name, s.arn(r).Name):
+			ids, withPath = append(ids, r.ID), append(withPath, r.ID)
+		default:
+			misplaced = append(misplaced, r.ID)
+		}
+	}
+	for _, id := range withPath {
+		if !slices.Contains(misplaced, id) {
+			ids = append(ids, policy.AnyPath(id))
 		}
 	}
 	return ids, accounts, nil

@@ -45,7 +45,7 @@ func (p *Policy) Principals() (names []string) {
 	return slices.Compact(names)
 }
 
-// Bind records the IDs that the Principals had when the policy was stored.
+// Bind records the IDs that the Principals had when the policy was stored; see also AnyPath.
 func (p *Policy) Bind(ids []string) { p.bound = ids }
 
 // AllowEverything reports whether the rights are an administrator's: every action on every resource, without exception.

@@ -25,7 +25,12 @@ type Principal struct {
 	Names []string
 	// Issued is when the principal's session began, or zero.
 	Issued time.Time
+	// Web is set in a session that AssumeRoleWithWebIdentity has begun.
+	Web WebIdentity `json:"-"`
 }
+
+// WebIdentity is a user of an OIDC provider. Subject and Audience are empty if they are unknown.
+type WebIdentity struct{ Provider, Subject, Audience string }
 
 const iamPrefix = "arn:aws:iam::"
 
@@ -69,6 +74,8 @@ type principals struct {
 //
 // A name gives an IAM user or role a right only if it had that name when the policy was stored, so that a later holder
 // of the name inherits nothing. As at Amazon, the name of its account gives it none.
+//
+// A user or role cannot be renamed, and its name is unique whatever its path is. A Deny therefore follows it by ignoring paths.
 func (s *statement) appliesTo(principal Principal, bound []string) bool {
 	p := &s.principals
 	restricts := s.deny && !p.not
@@ -80,13 +87,34 @@ func (s *statement) appliesTo(principal Principal, bound []string) bool {
 	case principal.ID == "":
 		return p.not != slices.ContainsFunc(p.names, principal.hasName)
 	}
+	anyPath := restricts || slices.Contains(bound, AnyPath(principal.ID))
 	named := slices.ContainsFunc(p.names, func(name string) bool {
+		if anyPath {
+			name = withoutPath(name)
+		}
 		return slices.ContainsFunc(principal.Names, func(own string) bool { return strings.EqualFold(own, name) })
 	})
 	if restricts {
 		return named || slices.ContainsFunc(p.names, principal.InAccount)
 	}
 	return p.not != (named && slices.Contains(bound, principal.ID))
+}
+
+// AnyPath returns what to bind, besides the ID of a user or role, if every path that the policy gives for it is its present one.
+// It then keeps its rights when its path changes. This is format version 14.
+func AnyPath(id string) string { return id + "/" }
+
+// withoutPath removes the path from the ARN of a user or role, and returns other names unchanged.
+func withoutPath(name string) string {
+	if strings.Count(name, "/") < 2 {
+		return name
+	}
+	arn, ok := iamapi.ParseARN(name)
+	if !ok || arn.Kind == "assumed-role" {
+		return name
+	}
+	arn.Name = arn.Base()
+	return arn.String()
 }
 
 // principals parses Principal and NotPrincipal: "*", or names grouped by principal type.
