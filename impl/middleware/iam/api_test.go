@@ -224,7 +224,7 @@ func TestBadRequests(t *testing.T) {
 		{"ValidationError", "CreateAccessKey", "UserName", "u", "SecretAccessKey", "short"},
 		{"NoSuchEntity", "AttachUserPolicy", "UserName", "u", "PolicyArn", iamapi.PolicyARN("missing")},
 		{"AccessDenied", "DeletePolicy", "PolicyArn", iamapi.PolicyARN("admin")},
-		{"MalformedPolicyDocument", "PutUserPolicy", "UserName", "u", "PolicyName", "p", "PolicyDocument", document(statement("Allow", "s3:GetObjects", "*"))},
+		{"MalformedPolicyDocument", "PutUserPolicy", "UserName", "u", "PolicyName", "p", "PolicyDocument", document(statement("Allow", "GetObject", "*"))},
 		{"MalformedPolicyDocument", "PutUserPolicy", "UserName", "u", "PolicyName", "p", "PolicyDocument", trusting("*")},
 		{"ValidationError", "PutUserPolicy", "UserName", "u", "PolicyName", "p", "PolicyDocument", strings.Repeat(" ", 200<<10)},
 	} {

@@ -101,7 +101,7 @@ func TestPolicyDocument(t *testing.T) {
 		}
 		w.fails("MalformedPolicy", "PUT", path, long+strings.Repeat(" ", 300))
 		w.fails("MalformedPolicy", "PUT", path, "")
-		w.fails("NotImplemented", "PUT", path, `{"Statement":`+rule("Allow", "GetObject", condition(`"StringEquals":{"aws:SourceVpc":"x"}`))+`}`)
+		w.fails("NotImplemented", "PUT", path, `{"Statement":`+rule("Allow", "GetObject", condition(`"BinaryEquals":{"aws:Referer":"eA=="}`))+`}`)
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
 			w.wantStatus(403, "guest", method, path, long)
 			w.wantStatus(403, "", method, path, long)

@@ -2,8 +2,8 @@ package policy
 
 import "strings"
 
-// actions lists Amazon's bucket and object actions. A policy may name unimplemented ones,
-// since no request can perform them.
+// actions lists the bucket and object actions of Amazon and, at the end, of MinIO. A bucket policy may name
+// unimplemented ones, since no request can perform them.
 var actions = strings.Fields(strings.ToLower(`
 	AbortMultipartUpload BypassGovernanceRetention CreateBucket CreateBucketMetadataTableConfiguration
 	DeleteBucket DeleteBucketMetadataTableConfiguration DeleteBucketOwnershipControls DeleteBucketPolicy DeleteBucketWebsite
@@ -22,8 +22,6 @@ var actions = strings.Fields(strings.ToLower(`
 	PutIntelligentTieringConfiguration PutInventoryConfiguration PutLifecycleConfiguration PutMetricsConfiguration
 	PutObject PutObjectAcl PutObjectLegalHold PutObjectRetention PutObjectTagging PutObjectVersionAcl PutObjectVersionTagging
 	PutReplicationConfiguration ReplicateDelete ReplicateObject ReplicateTags RestoreObject
-	UpdateBucketMetadataInventoryTableConfiguration UpdateBucketMetadataJournalTableConfiguration`))
-
-// accountActions are those that only the policies of users can name, including MinIO's.
-var accountActions = strings.Fields(strings.ToLower(`
-	ListAllMyBuckets GetAccountPublicAccessBlock PutAccountPublicAccessBlock ListenBucketNotification ListenNotification`))
+	UpdateBucketMetadataInventoryTableConfiguration UpdateBucketMetadataJournalTableConfiguration
+	ListTagsForResource PutBucketAbac TagResource UntagResource UpdateObjectEncryption
+	ForceDeleteBucket GetBucketQuota ListenBucketNotification PutObjectFanOut ResetBucketReplicationState`))

@@ -250,9 +250,10 @@ func ipMatcher(_, text string, _ bool) (func(string, variables) bool, error) {
 // parts.
 func arnMatcher(_, text string, vars bool) (func(string, variables) bool, error) {
 	const parts = 6
-	var want []pattern
-	for _, part := range strings.SplitN(text, ":", parts) {
-		want = append(want, compile(part, true, vars))
+	whole := compile(text, true, vars)
+	want := whole.split(':', parts)
+	if text == "*" || len(want) < parts && len(whole.vars) > 0 { // a variable may stand for several parts
+		return whole.match, nil
 	}
 	if len(want) != parts || !strings.HasPrefix(text, "arn:") {
 		return nil, malformed("Invalid ARN in a condition: %s", text)

@@ -12,7 +12,7 @@ var ErrUnknown = errors.New("the value of the condition key is unknown")
 // keys holds the condition keys that Request.Value provides, which are case-insensitive.
 var keys = set(
 	"aws:CurrentTime aws:EpochTime aws:PrincipalAccount aws:PrincipalArn aws:Referer aws:SecureTransport aws:SourceIp aws:UserAgent "+
-		"aws:TokenIssueTime aws:userid aws:username sts:ExternalId sts:RoleSessionName",
+		"aws:TokenIssueTime aws:userid aws:username iam:PolicyARN sts:ExternalId sts:RoleSessionName",
 	"s3:authType s3:delimiter s3:if-match s3:if-none-match s3:max-keys s3:prefix s3:signatureAge s3:signatureversion s3:VersionId "+
 		"s3:object-lock-legal-hold s3:object-lock-mode s3:object-lock-remaining-retention-days s3:object-lock-retain-until-date "+
 		"s3:x-amz-acl s3:x-amz-content-sha256 s3:x-amz-copy-source s3:x-amz-grant-full-control s3:x-amz-grant-read "+
@@ -42,10 +42,33 @@ func (r *Request) lookUp(key string, in attachedTo) ([]string, error) {
 		return nil, nil
 	case key == "aws:principalisawsservice", key == "aws:viaawsservice":
 		return []string{"false"}, nil
-	case in == trustPolicy && !serviceKey.MatchString(key):
+	case serviceKey.MatchString(key):
+		return nil, ErrUnknown
+	case in == trustPolicy:
 		return r.Value(key)
 	}
+	return r.Principal.Web.claim(key)
+}
+
+// claim returns the value of a key PROVIDER:CLAIM in a session, which keeps only two claims.
+func (w WebIdentity) claim(key string) ([]string, error) {
+	switch name, _ := ClaimName(key, w.Provider); {
+	case name == "sub" && w.Subject != "":
+		return []string{w.Subject}, nil
+	case name == "aud" && w.Audience != "":
+		return []string{w.Audience}, nil
+	}
 	return nil, ErrUnknown
+}
+
+// ClaimName returns the claim, in lower case, if a key is PROVIDER:CLAIM. A slash may follow the provider's name, as it does in some issuers.
+func ClaimName(key, provider string) (name string, ok bool) {
+	for _, separator := range [...]string{":", "/:"} {
+		if name, ok := strings.CutPrefix(strings.ToLower(key), strings.ToLower(provider)+separator); ok {
+			return name, true
+		}
+	}
+	return "", false
 }
 
 func isTag(key string) bool {

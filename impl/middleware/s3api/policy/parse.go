@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -99,6 +100,7 @@ func (r *parser) statement(n *node) (*statement, error) {
 			return nil, err
 		}
 	}
+	seen["Resource"] = seen["Resource"] || r.kind == identityPolicy && needsNoResource(n)
 	implied := [...]string{identityPolicy: "Principal", trustPolicy: "Resource"}[r.kind]
 	for _, name := range [...]string{"Effect", "Principal", "Action", "Resource"} {
 		if name == implied && seen[name] {
@@ -151,13 +153,28 @@ func (r *parser) actions(n *node, not bool) (patterns, error) {
 	return out, err
 }
 
-// isAction reports whether a pattern is valid. Policies of users may name other services, such as kms, which no request has.
+var actionSyntax = regexp.MustCompile(`^[\w*?-]+:[\w*?-]+$`)
+
+// isAction reports whether a pattern is valid. As at Amazon, that of a bucket policy must match a known action. Other
+// policies may name any action of any service, such as s3:CreateJob or kms:Decrypt, which then matches no request.
 func (r *parser) isAction(name string, p pattern) bool {
-	matches := func(known string) bool { return p.match("s3:"+known, nil) }
-	if service, action, _ := strings.Cut(strings.ToLower(name), ":"); r.kind != bucketPolicy && service != "s3" && action != "" {
+	service, action, _ := strings.Cut(strings.ToLower(name), ":")
+	if r.kind != bucketPolicy && (actionSyntax.MatchString(name) || service != "s3" && action != "") {
 		return true
 	}
-	return slices.ContainsFunc(actions, matches) || r.kind == identityPolicy && slices.ContainsFunc(accountActions, matches)
+	return slices.ContainsFunc(actions, func(known string) bool { return p.match("s3:"+known, nil) })
+}
+
+// needsNoResource reports whether a statement has only actions for which MinIO takes no resource. No request has those.
+func needsNoResource(statement *node) bool {
+	element := statement.member("Action")
+	if element == nil {
+		return false
+	}
+	names, _ := element.scalars() // it has been parsed
+	return !slices.ContainsFunc(names, func(name string) bool {
+		return !strings.HasPrefix(name, "admin:") && !strings.HasPrefix(name, "kms:")
+	})
 }
 
 func (r *parser) resources(n *node, not bool) (patterns, error) {

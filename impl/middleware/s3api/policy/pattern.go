@@ -89,6 +89,22 @@ func (p *pattern) addVariable(name string) {
 	})
 }
 
+// split cuts the pattern into at most n parts, at the separators outside its variables.
+func (p *pattern) split(separator rune, n int) []pattern {
+	parts, vars := []pattern{{}}, p.vars
+	for _, r := range p.runes {
+		if r == separator && len(parts) < n {
+			parts = append(parts, pattern{})
+			continue
+		}
+		last := &parts[len(parts)-1]
+		if last.runes = append(last.runes, r); r == variableRef {
+			last.vars, vars = append(last.vars, vars[0]), vars[1:]
+		}
+	}
+	return parts
+}
+
 // match reports whether the pattern matches all of text. A variable without a value matches
 // nothing. vars is nil while a policy is being parsed.
 func (p *pattern) match(text string, vars variables) bool {

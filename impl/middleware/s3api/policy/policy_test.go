@@ -92,7 +92,7 @@ func TestRefusedConditions(t *testing.T) {
 		`"DateLessThan":{"aws:CurrentTime":"soon"}`:   s3err.MalformedPolicy,
 		`"Bool":{"aws:SecureTransport":"yes"}`:        s3err.MalformedPolicy,
 		`"IpAddress":{"aws:SourceIp":"10.0.0.0/40"}`:  s3err.MalformedPolicy,
-		`"ArnLike":{"aws:PrincipalArn":"*"}`:          s3err.MalformedPolicy,
+		`"ArnLike":{"aws:PrincipalArn":"joe"}`:        s3err.MalformedPolicy,
 	} {
 		_, err := Parse([]byte(statementOf(allowAll+reading+`,"Condition":{`+text+`}`)), "b")
 		var f *s3err.Error

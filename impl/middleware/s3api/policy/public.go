@@ -12,6 +12,10 @@ const (
 	minPrefix6 = 32
 )
 
+// originKeys holds the keys besides those of the principal with which Amazon takes a statement for not public.
+// Their values are absent or unknown in every request, so an Allow that requires one never applies.
+var originKeys = set("aws:PrincipalOrgID aws:SourceAccount aws:SourceArn aws:SourceOwner aws:SourceVpc aws:SourceVpce s3:DataAccessPointAccount s3:DataAccessPointArn")
+
 // Public reports whether the policy allows any action to everyone. As in Amazon S3, a
 // statement is not public if a condition restricts it to fixed addresses or users.
 func (p *Policy) Public() bool {
@@ -27,13 +31,14 @@ func (c *condition) restrictsCallers() bool {
 		return false
 	}
 	var fixed func(text string) bool
+	comparesText := strings.HasPrefix(c.operator, "String") || strings.HasPrefix(c.operator, "Arn")
 	switch {
 	case c.operator == "IpAddress" && c.key == "aws:sourceip":
 		fixed = func(text string) bool {
 			n, _ := parseNetwork(text) // validated by Parse
 			return n.Addr().Is4() && n.Bits() >= minPrefix4 || n.Addr().Is6() && n.Bits() >= minPrefix6
 		}
-	case (strings.HasPrefix(c.operator, "String") || strings.HasPrefix(c.operator, "Arn")) && isIdentity(c.key):
+	case comparesText && (isIdentity(c.key) || originKeys[c.key]):
 		fixed = func(text string) bool {
 			anyone := NamesAnonymous(c.key) && strings.EqualFold(text, Anonymous)
 			return !anyone && !strings.ContainsAny(text, "*?$")
