@@ -36,7 +36,9 @@ type call struct {
 
 	// For an action of IAM, account is the account that it acts in, and target the record that it names. Neither need exist.
 	account, target *directory.Record
-	policies        map[string]*directory.Record // those that attachments has read, by the ID that it has looked for
+	// managed is the policy to attach or detach. It need not exist.
+	managed  *directory.Record
+	policies map[string]*directory.Record // those that attachments has read, by the ID that it has looked for
 }
 
 type result = iamapi.Result
@@ -63,7 +65,7 @@ func actions() map[string]action {
 		"CreatePolicy": {directory.Policy, (*call).createPolicy}, "CreatePolicyVersion": {directory.Policy, (*call).createPolicyVersion},
 		"GetPolicy": {directory.Policy, (*call).get}, "GetPolicyVersion": {directory.Policy, (*call).getPolicyVersion},
 		"ListPolicies": {directory.Policy, (*call).list}, "ListPolicyVersions": {directory.Policy, (*call).listPolicyVersions},
-		"DeletePolicy": {directory.Policy, (*call).delete},
+		"DeletePolicy": {directory.Policy, (*call).deletePolicy},
 
 		"CreateOpenIDConnectProvider": {directory.Provider, (*call).createProvider}, "GetOpenIDConnectProvider": {directory.Provider, (*call).getProvider},
 		"ListOpenIDConnectProviders": {directory.Provider, (*call).listProviders}, "DeleteOpenIDConnectProvider": {directory.Provider, (*call).delete},
@@ -163,6 +165,12 @@ func (c *call) run() (*result, error) {
 	if err := c.findTarget(a.kind); err != nil {
 		return nil, err
 	}
+	if strings.HasPrefix(c.action, "Attach") || strings.HasPrefix(c.action, "Detach") {
+		var err error
+		if c.managed, err = c.findPolicy(); err != nil {
+			return nil, err
+		}
+	}
 	if err := c.authorize(); err != nil {
 		return nil, err
 	}
@@ -234,7 +242,7 @@ func (c *call) authorize() error {
 
 // require returns an error unless the caller's policies allow the action on a record.
 func (c *call) require(on *directory.Record) error {
-	if r := c.policyRequest("iam", c.arn(on).String(), c.caller.Principal, nil); !c.caller.Reseller && c.ownDecision(r) != policy.Allow {
+	if r := c.policyRequest("iam", c.arn(on).String(), c.caller.Principal, c.policyValues(c.managed)); !c.caller.Reseller && c.ownDecision(r) != policy.Allow {
 		return iamapi.Errorf("AccessDenied", "%s", c.caller.Denial(r))
 	}
 	return nil

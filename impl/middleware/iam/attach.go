@@ -143,14 +143,11 @@ func (c *call) attachments(r *directory.Record) (policies []*directory.Record, e
 }
 
 func (c *call) attach() (*result, error) {
-	p, err := c.findPolicy()
-	if err == nil && !p.Exists() {
-		err = c.missing(p)
+	p := c.managed
+	if !p.Exists() {
+		return nil, c.missing(p)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return c.update(func(r *directory.Record) error {
+	_, err := c.update(func(r *directory.Record) error {
 		if _, err := c.attachments(r); err != nil {
 			return err
 		} else if r.Attached = append(without(r.Attached, p), attachmentOf(p)); len(r.Attached) > maxAttached {
@@ -158,6 +155,60 @@ func (c *call) attach() (*result, error) {
 		}
 		return nil
 	})
+	if err != nil || p.Account == "" {
+		return nil, err
+	}
+	// A concurrent deletePolicy may have missed the attachment. This write either finds the deletion, or makes it look again.
+	_, err = c.write(p.Name, func(r *directory.Record) error {
+		if r.ID != p.ID {
+			return c.missing(p)
+		}
+		return nil
+	})
+	return nil, err
+}
+
+// policyValues returns the condition keys for attaching or detaching a policy, which may be nil.
+func (c *call) policyValues(p *directory.Record) map[string][]string {
+	if p == nil {
+		return nil
+	}
+	return map[string][]string{"iam:policyarn": {c.arn(p).String()}}
+}
+
+// deletePolicy deletes a managed policy. Unlike at Amazon, it may still be attached wherever the caller could detach it.
+func (c *call) deletePolicy() (*result, error) {
+	return c.update(func(p *directory.Record) error {
+		err := c.requireDetachable(p)
+		p.Delete()
+		return err
+	})
+}
+
+func (c *call) requireDetachable(p *directory.Record) error {
+	if c.caller.Owner || c.caller.Reseller {
+		return nil
+	}
+	for _, holders := range [...]struct {
+		kind   directory.Kind
+		action string
+	}{{directory.User, "DetachUserPolicy"}, {directory.Role, "DetachRolePolicy"}} {
+		records, err := c.all(c.account.Child(holders.kind, ""))
+		if err != nil {
+			return err
+		}
+		for _, holder := range records {
+			if !slices.ContainsFunc(holder.Attached, func(a directory.Attachment) bool { return a.ID == p.ID }) {
+				continue
+			}
+			r := c.policyRequest("iam", c.arn(holder).String(), c.caller.Principal, c.policyValues(p))
+			if r.Action = holders.action; c.ownDecision(r) != policy.Allow {
+				return iamapi.Errorf("DeleteConflict", "The policy %s is attached to a %s for which %s may not perform iam:%s. It must be detached first.",
+					p.Name.Name, holders.kind, c.caller.ARN(), holders.action)
+			}
+		}
+	}
+	return nil
 }
 
 // without removes the attachments of a policy, and of earlier ones with its name.
@@ -168,10 +219,7 @@ func without(list []directory.Attachment, p *directory.Record) []directory.Attac
 }
 
 func (c *call) detach() (*result, error) {
-	p, err := c.findPolicy()
-	if err != nil {
-		return nil, err
-	}
+	p := c.managed
 	return c.update(func(r *directory.Record) error {
 		before := len(r.Attached)
 		if r.Attached = without(r.Attached, p); len(r.Attached) == before {

@@ -164,6 +164,18 @@ func (c *call) page(like directory.Name) ([]*directory.Record, *result, error) {
 	return records, &result{Marker: next, IsTruncated: new(next != "")}, err
 }
 
+// all returns every record of a kind in an account.
+func (c *call) all(like directory.Name) (records []*directory.Record, err error) {
+	for marker, more := "", true; more; more = marker != "" {
+		var page []*directory.Record
+		if page, marker, err = c.store.List(c.ctx, like, marker, 1000); err != nil {
+			return nil, err
+		}
+		records = append(records, page...)
+	}
+	return records, nil
+}
+
 func (c *call) list() (*result, error) {
 	records, out, err := c.page(c.target.Name)
 	if err != nil {

@@ -98,18 +98,12 @@ func (c *call) getProvider() (*result, error) {
 
 // listProviders returns all providers, because Amazon's action has no pages.
 func (c *call) listProviders() (*result, error) {
+	records, err := c.all(c.target.Name)
 	list := &iamapi.List[iamapi.Entity]{}
-	for marker, more := "", true; more; more = marker != "" {
-		records, next, err := c.store.List(c.ctx, c.target.Name, marker, 1000)
-		if err != nil {
-			return nil, err
-		}
-		for _, r := range records {
-			list.Members = append(list.Members, iamapi.Entity{Arn: c.arn(r).String()})
-		}
-		marker = next
+	for _, r := range records {
+		list.Members = append(list.Members, iamapi.Entity{Arn: c.arn(r).String()})
 	}
-	return &result{OpenIDConnectProviderList: list}, nil
+	return &result{OpenIDConnectProviderList: list}, err
 }
 
 func (c *call) changeClientIDs() (*result, error) {
