@@ -114,7 +114,12 @@ func (c *call) updateAccount() (*result, error) {
 	if (c.params.Get("Status") == "") == (c.params.Get("QuotaBytes") == "") {
 		return nil, iamapi.Errorf("ValidationError", "UpdateAccount takes either Status or QuotaBytes.")
 	} else if c.params.Get("Status") != "" {
-		return c.update(func(r *directory.Record) error { return c.setStatus(&r.Disabled) })
+		return c.update(func(r *directory.Record) error {
+			if c.params.Get("Status") == iamapi.Inactive {
+				r.Revocations++
+			}
+			return c.setStatus(&r.Disabled)
+		})
 	}
 	quota, err := c.integer("QuotaBytes", 0, -1, math.MaxInt)
 	if err == nil {

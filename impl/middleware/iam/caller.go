@@ -56,6 +56,13 @@ func (c *Caller) ARN() string {
 type reference struct {
 	directory.Name
 	ID string `json:"id"`
+	// AccountRevocations is that of the record's account when the token was issued (format version 14).
+	AccountRevocations int `json:"ar,omitempty"`
+}
+
+// refer returns a reference to a record of an account.
+func refer(r, account *directory.Record) reference {
+	return reference{r.Name, r.ID, account.Revocations}
 }
 
 // claims say who a caller is, and what that depends on. A session token and a Swift token are sealed claims.
@@ -85,6 +92,8 @@ type claims struct {
 	Secret    string    `json:"s,omitempty"`
 	Issued    int64     `json:"iat,omitempty"`
 	Expires   int64     `json:"exp,omitempty"`
+	// AccountRevocations is that of Account, in a session that refers to no record (format version 14).
+	AccountRevocations int `json:"ar,omitempty"`
 }
 
 func (c *claims) isSession() bool { return c.AccessKey != "" }
@@ -258,7 +267,7 @@ func (l lookUp) byHolder(holder *record, since moment, signed func(directory.Acc
 	}
 	k := holder.Keys[i]
 	return l.resolve(&token{claims: claims{
-		User: reference{holder.Name, holder.ID}, Key: k.ID, KeyCreated: k.Created.UnixMilli(), KeyRevocations: k.Revocations, KeyExpires: k.Expires,
+		User: reference{Name: holder.Name, ID: holder.ID}, Key: k.ID, KeyCreated: k.Created.UnixMilli(), KeyRevocations: k.Revocations, KeyExpires: k.Expires,
 	}}, since)
 }
 
@@ -315,9 +324,10 @@ func (l lookUp) resolve(t *token, since moment) (*Caller, error) {
 	if t.Configured != "" && l.fingerprint(t.Configured) != t.Fingerprint {
 		return nil, revoked("The user %s, who began the session, has been changed or removed.", t.Configured)
 	}
+	c := &Caller{Account: t.Account, claims: t.claims, rights: policy.Rights{Session: t.policy}}
 	var subject *record // the last one that exists has the rights
 	var read moment
-	for _, ref := range [...]reference{t.Provider, t.User, t.Role} {
+	for _, ref := range [...]*reference{&c.claims.Provider, &c.claims.User, &c.claims.Role} {
 		if ref.ID == "" {
 			continue
 		}
@@ -326,15 +336,12 @@ func (l lookUp) resolve(t *token, since moment) (*Caller, error) {
 			return nil, err
 		}
 	}
-	c := &Caller{Account: t.Account, claims: t.claims, rights: policy.Rights{Session: t.policy}}
 	if c.Rights = &c.rights; subject != nil {
 		if err := l.takeRights(c, subject, read); err != nil {
 			return nil, err
 		}
-	} else if account, _, err := l.get(accountRecord(t.Account), 0, anyRecord); err != nil {
+	} else if err := l.checkOwnAccount(t, since); err != nil {
 		return nil, err
-	} else if account != nil && account.Disabled {
-		return nil, revoked("The account %s is disabled.", l.accountName(t.Account))
 	} else { // only owners can begin a session without a role
 		c.Principal, c.rights.Policies = t.Principal, l.readyMade[s3FullAccess].policies
 		c.Principal.DisplayName = cmp.Or(t.Principal.DisplayName, t.Configured)
@@ -346,17 +353,51 @@ func (l lookUp) resolve(t *token, since moment) (*Caller, error) {
 	return c, nil
 }
 
+// accountOf returns the account of a record, with at least the revocations that a token has seen.
+func (l lookUp) accountOf(r *record, revocations int, since moment) (*record, error) {
+	epoch := r.Epoch
+	if r.Kind == directory.Account {
+		if epoch = r.Generation; r.Revocations >= revocations {
+			return r, nil
+		}
+	}
+	account, _, err := l.get(accountRecord(r.Account), since, func(a *record) bool { return a.Generation == epoch && a.Revocations >= revocations })
+	if err == nil && account == nil {
+		err = revoked("The account %s has been deleted.", l.accountName(r.Account))
+	}
+	return account, err
+}
+
+// checkAccount returns an error if an account is disabled, or has been since a token was issued.
+func (l lookUp) checkAccount(account *record, revocations int) error {
+	if account.Disabled {
+		return revoked("The account %s is disabled.", l.accountName(account.Account))
+	} else if account.Revocations != revocations {
+		return revoked("The account %s has been disabled since this token was issued.", l.accountName(account.Account))
+	}
+	return nil
+}
+
+// checkOwnAccount is checkAccount for the session of another auth filter's user, whose account needs no record.
+func (l lookUp) checkOwnAccount(t *token, since moment) error {
+	account, _, err := l.get(accountRecord(t.Account), 0, anyRecord)
+	if account != nil && account.Revocations < t.AccountRevocations { // the cached record is older than the token
+		account, _, err = l.get(accountRecord(t.Account), since, func(a *record) bool { return a.Revocations >= t.AccountRevocations })
+	}
+	if account == nil {
+		return err
+	}
+	return l.checkAccount(account, t.AccountRevocations)
+}
+
 // active returns a record that a token depends on, and when it was read, unless it or its account is disabled or deleted.
-func (l lookUp) active(ref reference, t *token, since moment, now time.Time) (*record, moment, error) {
-	isUser := ref == t.User
+// If the client has shown a key instead of a token, it completes ref for the tokens that the caller may ask for.
+func (l lookUp) active(ref *reference, t *token, since moment, now time.Time) (*record, moment, error) {
+	isUser := *ref == t.User
 	r, read, err := l.get(ref.Name, since, func(r *record) bool {
 		key := findKey(r.Record, t.Key)
 		return r.ID == ref.ID && (!isUser || key != nil && key.Created.UnixMilli() == t.KeyCreated && key.Revocations >= t.KeyRevocations)
 	})
-	account := r
-	if r != nil && r.Kind != directory.Account {
-		account, _, err = l.get(accountRecord(r.Account), read, func(a *record) bool { return a.Generation == r.Epoch })
-	}
 	switch {
 	case err != nil:
 		return nil, 0, err
@@ -364,10 +405,16 @@ func (l lookUp) active(ref reference, t *token, since moment, now time.Time) (*r
 		return nil, 0, revoked("The access key %s, or its user, has been deleted.", t.Key)
 	case r == nil:
 		return nil, 0, revoked("The %s %s has been deleted.", ref.Kind, ref.Name.Name)
-	case account == nil:
-		return nil, 0, revoked("The account %s has been deleted.", l.accountName(r.Account))
-	case account.Disabled:
-		return nil, 0, revoked("The account %s is disabled.", l.accountName(r.Account))
+	}
+	account, err := l.accountOf(r, ref.AccountRevocations, max(read, since))
+	if err != nil {
+		return nil, 0, err
+	} else if t.Expires == 0 {
+		ref.AccountRevocations = account.Revocations
+	}
+	switch err := l.checkAccount(account, ref.AccountRevocations); {
+	case err != nil:
+		return nil, 0, err
 	case r.Disabled:
 		return nil, 0, revoked("The user %s is disabled.", r.Name.Name)
 	case !isUser:

@@ -152,7 +152,7 @@ func (c *call) assumeRoleWithWebIdentity() (*result, error) {
 	if d, _ := trust.Decide(r); d != policy.Allow { // an error denies
 		return nil, c.denied(strconv.Quote(id.Subject))
 	}
-	out, err := c.beginSession(claims{Provider: reference{provider.Name, provider.ID}}, c.target.MaxSession)
+	out, err := c.beginSession(claims{Provider: refer(provider.Record, c.account)}, c.target.MaxSession)
 	if err == nil {
 		out.SubjectFromWebIdentityToken, out.Provider, out.Audience = id.Subject, issuer, audience
 	}

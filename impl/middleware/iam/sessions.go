@@ -103,10 +103,26 @@ func (c *call) findRole(ownAccount string) (*policy.Policy, error) {
 	return trust, err
 }
 
-// placeholder matches the values of RoleArn that name no role. A misspelled role must not give the caller's own rights.
-var placeholder = regexp.MustCompile(`^(arn(:x*)+)?$`)
+var (
+	placeholder   = regexp.MustCompile(`^(arn(:x*)+)?$`)
+	amazonAccount = regexp.MustCompile(`^\d{12}$`)
+)
 
-// assumeRole serves AssumeRole and GetSessionToken. As with MinIO, the session has the caller's own rights if RoleArn is a placeholder.
+// namesNoRole reports whether RoleArn is a placeholder, or a dummy for a client that insists on the ARN of a role at Amazon.
+// A misspelled or deleted role must not give the caller's own rights. So the account of a dummy has never existed,
+// and has a name that cannot be a misspelling of the caller's.
+func (c *call) namesNoRole() (bool, error) {
+	text := c.params.Get("RoleArn")
+	arn, ok := iamapi.ParseARN(text)
+	atAmazon := ok && arn.Kind == string(directory.Role) && amazonAccount.MatchString(arn.Account)
+	if !atAmazon || amazonAccount.MatchString(c.accountName(c.caller.Account)) {
+		return placeholder.MatchString(text), nil
+	}
+	account, err := c.store.Get(c.ctx, accountRecord(c.swiftAccount(arn.Account, "")))
+	return !account.Exists() && account.Generation == 0, err
+}
+
+// assumeRole serves AssumeRole and GetSessionToken. As with MinIO, the session has the caller's own rights if RoleArn names no role.
 func (c *call) assumeRole() (*result, error) {
 	claims := c.caller.claims
 	if claims.isSession() { // it could extend its life, and drop its session policy
@@ -114,17 +130,12 @@ func (c *call) assumeRole() (*result, error) {
 	} else if c.caller.Rights == nil {
 		claims.Configured, claims.Fingerprint = c.caller.Principal.Key, c.fingerprint(c.caller.Principal.Key)
 	}
-	if c.action == "GetSessionToken" || placeholder.MatchString(c.params.Get("RoleArn")) {
-		switch r := c.policyRequest("sts", "*", c.caller.Principal, nil); {
-		case c.caller.Rights == nil && !c.caller.Owner:
-			return nil, iamapi.Errorf("AccessDenied", "%s has no policies and does not own its account, so it must name a role in RoleArn.", c.caller.ARN())
-		case c.caller.Rights == nil:
-			claims.Principal = c.caller.Principal
-		case c.action == "AssumeRole" && c.ownDecision(r) == policy.Deny:
-			return nil, iamapi.Errorf("AccessDenied", "%s", c.caller.Denial(r))
-		}
-		claims.Account = c.caller.Account
-		return c.beginSession(claims, maxOwnSession)
+	if c.action == "GetSessionToken" {
+		return c.beginOwnSession(claims)
+	} else if own, err := c.namesNoRole(); err != nil {
+		return nil, err
+	} else if own {
+		return c.beginOwnSession(claims)
 	}
 	trust, err := c.findRole(c.caller.Account)
 	if err != nil {
@@ -135,11 +146,41 @@ func (c *call) assumeRole() (*result, error) {
 	return c.beginSession(claims, c.target.MaxSession)
 }
 
+// beginOwnSession begins a session with the caller's own rights. It needs no Allow, but a Deny of AssumeRole applies.
+func (c *call) beginOwnSession(claims claims) (*result, error) {
+	for _, arn := range [...]string{"*", cmp.Or(c.params.Get("RoleArn"), "*")} {
+		if r := c.requestToAssume(arn); c.action == "AssumeRole" && c.ownDecision(r) == policy.Deny {
+			return nil, iamapi.Errorf("AccessDenied", "%s", c.caller.Denial(r))
+		}
+	}
+	if claims.Account = c.caller.Account; c.caller.Rights != nil {
+		return c.beginSession(claims, maxOwnSession)
+	} else if !c.caller.Owner {
+		return nil, iamapi.Errorf("AccessDenied", "%s has no policies and does not own its account, so it must name a role in RoleArn.", c.caller.ARN())
+	}
+	account, _, err := c.lookUp(c.ctx, c.req).get(accountRecord(claims.Account), 0, anyRecord)
+	switch {
+	case err != nil:
+		return nil, err
+	case account == nil:
+	case account.Disabled:
+		return nil, iamapi.Errorf("AccessDenied", "The account %s is disabled.", c.accountName(claims.Account))
+	default:
+		claims.AccountRevocations = account.Revocations
+	}
+	claims.Principal = c.caller.Principal
+	return c.beginSession(claims, maxOwnSession)
+}
+
+func (c *call) requestToAssume(arn string) *policy.Request {
+	values := map[string][]string{"sts:externalid": c.params["ExternalId"], "sts:rolesessionname": c.params["RoleSessionName"]}
+	return c.policyRequest("sts", arn, c.caller.Principal, values)
+}
+
 // mayAssume reports whether the trust policy names the caller. If it names only the caller's account, or if that is not the role's,
 // the caller's own policies must allow it too.
 func (c *call) mayAssume(trust *policy.Policy) bool {
-	values := map[string][]string{"sts:externalid": c.params["ExternalId"], "sts:rolesessionname": c.params["RoleSessionName"]}
-	r := c.policyRequest("sts", c.arn(c.target).String(), c.caller.Principal, values)
+	r := c.requestToAssume(c.arn(c.target).String())
 	own := c.ownDecision(r)
 	named, _ := trust.Decide(r) // an error denies
 	r.Principal = policy.Principal{Accounts: r.Principal.Accounts}
@@ -176,7 +217,7 @@ func (c *call) beginSession(claims claims, maxSeconds int) (*result, error) {
 	}
 	out := &result{}
 	if role := c.target; role != nil {
-		claims.Role = reference{role.Name, role.ID}
+		claims.Role = refer(role, c.account)
 		arn := iamapi.ARN{Account: c.accountName(role.Account), Kind: "assumed-role", Name: role.Name.Name + "/" + claims.Session}
 		out.AssumedRoleUser = &iamapi.AssumedRole{Arn: arn.String(), AssumedRoleID: role.ID + ":" + claims.Session}
 	}

@@ -65,6 +65,8 @@ type Record struct {
 	Created     time.Time `json:"created,omitzero"`
 	Description string    `json:"description,omitempty"`
 	Disabled    bool      `json:"disabled,omitempty"`
+	// Revocations counts how often an account has been disabled. Each time ends its tokens for good (format version 14).
+	Revocations int `json:"revocations,omitempty"`
 	// Generation is the Epoch of the records in an account, and the version of a policy.
 	Generation int `json:"generation,omitempty"`
 	// Writes holds a random ID for each of the latest changes, oldest first. Store.Update maintains it.
