@@ -82,6 +82,9 @@ type claims struct {
 	Principal policy.Principal `json:"cp,omitzero"`
 	// Provider has instead vouched for the user.
 	Provider reference `json:"o,omitzero"`
+	// Subject and Audience are from its ID token (format version 14).
+	Subject  string `json:"sub,omitempty"`
+	Audience string `json:"aud,omitempty"`
 
 	// The rest describes a session, except that a Swift token expires too.
 	Account   string    `json:"a,omitempty"`
@@ -348,6 +351,7 @@ func (l lookUp) resolve(t *token, since moment) (*Caller, error) {
 	}
 	if t.isSession() {
 		c.Principal.Issued = time.Unix(t.Issued, 0)
+		c.Principal.Web = policy.WebIdentity{Provider: t.Provider.Name.Name, Subject: t.Subject, Audience: t.Audience}
 	}
 	c.Owner = !t.isSession() && c.rights.AllowEverything()
 	return c, nil

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -32,6 +33,7 @@ const (
 	maxClientIDs   = 100
 	maxDocument    = 1 << 20 // of a provider
 	maxWebToken    = 20000
+	maxSubject     = 255 // as in OpenID Connect; a session does not keep a longer one
 )
 
 func validIssuer(issuer string) bool {
@@ -40,11 +42,21 @@ func validIssuer(issuer string) bool {
 	return err == nil && plain && (u.Scheme == "https" || u.Scheme == "http") && u.Host != "" && len(issuer) <= maxProviderURL && !strings.Contains(u.Path, "..")
 }
 
+// isExposed reports whether a request to a URL would cross a network without TLS. Whoever can change the
+// response there can sign tokens.
+func isExposed(u *url.URL) bool {
+	address, err := netip.ParseAddr(u.Hostname())
+	onLoopback := strings.EqualFold(u.Hostname(), "localhost") || err == nil && address.IsLoopback()
+	return u.Scheme != "https" && !onLoopback
+}
+
 // providerName returns the name of the provider that the parameters name.
 func (c *call) providerName() (string, error) {
 	if issuer := c.params.Get("Url"); c.action == "CreateOpenIDConnectProvider" {
 		if !validIssuer(issuer) {
 			return "", invalid("Url", issuer, "the issuer's URL, such as https://login.example.com/realms/acme")
+		} else if u, err := url.Parse(issuer); err != nil || isExposed(u) {
+			return "", invalid("Url", issuer, "an https:// URL, unless its host is localhost or a loopback address")
 		}
 		return iamapi.ProviderName(issuer), nil
 	}
@@ -138,25 +150,39 @@ func (c *call) assumeRoleWithWebIdentity() (*result, error) {
 	} else if provider == nil {
 		return nil, invalidToken("The role does not exist, or its account has no OIDC provider for the issuer %s.", issuer)
 	}
-	id, audience, err := c.verify(raw, issuer, provider.ClientIDs)
+	id, err := c.verify(raw, issuer)
 	if err != nil {
 		return nil, err
 	}
-	values, err := claimValues(id, strings.ToLower(provider.Name.Name), audience)
+	values, audience, err := readClaims(id, provider.ClientIDs)
 	if err != nil {
 		return nil, err
-	}
-	values["sts:rolesessionname"] = c.params["RoleSessionName"]
-	r := c.policyRequest("sts", c.arn(c.target).String(), policy.Principal{}, values)
-	r.Principal.Key = policy.FederatedName(issuer)
-	if d, _ := trust.Decide(r); d != policy.Allow { // an error denies
+	} else if !c.trustsWebIdentity(trust, provider.Name.Name, values) {
 		return nil, c.denied(strconv.Quote(id.Subject))
 	}
-	out, err := c.beginSession(claims{Provider: refer(provider.Record, c.account)}, c.target.MaxSession)
+	session := claims{Provider: refer(provider.Record, c.account), Audience: audience}
+	if len(id.Subject) <= maxSubject {
+		session.Subject = id.Subject
+	}
+	out, err := c.beginSession(session, c.target.MaxSession)
 	if err == nil {
 		out.SubjectFromWebIdentityToken, out.Provider, out.Audience = id.Subject, issuer, audience
 	}
 	return out, err
+}
+
+// trustsWebIdentity reports whether a trust policy allows a user of a provider to assume the target.
+func (c *call) trustsWebIdentity(trust *policy.Policy, provider string, claims webClaims) bool {
+	r := c.policyRequest("sts", c.arn(c.target).String(), policy.Principal{}, map[string][]string{"sts:rolesessionname": c.params["RoleSessionName"]})
+	others := r.Value
+	r.Principal.Key, r.Value = policy.FederatedName(provider), func(key string) ([]string, error) {
+		if name, ok := policy.ClaimName(key, provider); ok {
+			return claims.values(name)
+		}
+		return others(key)
+	}
+	d, _ := trust.Decide(r) // an error denies
+	return d == policy.Allow
 }
 
 // unverifiedIssuer returns the issuer that a token claims, which only selects the provider that verifies it.
@@ -169,56 +195,31 @@ func unverifiedIssuer(token string) string {
 	return claims.Iss
 }
 
-// verify checks a token's signature, issuer, times and audience, and returns the one of clientIDs that it is for.
-func (c *call) verify(raw, issuer string, clientIDs []string) (*oidc.IDToken, string, error) {
+// keysFailure begins the library's error if it cannot fetch or parse the provider's keys. That error has no type.
+const keysFailure = "failed to verify signature: fetching keys"
+
+// verify checks a token's signature, issuer and times.
+func (c *call) verify(raw, issuer string) (*oidc.IDToken, error) {
+	unreadable := func(what string, err error) error {
+		c.req.Meta.Log.Warn("cannot read the "+what+" of an OIDC provider", "issuer", issuer, "err", fmt.Sprintf("%.500s", err.Error()))
+		return iamapi.Errorf("IDPCommunicationError", "The %s of the issuer %s cannot be read; the proxy's log says why.", what, issuer)
+	}
 	ctx := oidc.ClientContext(c.ctx, &http.Client{Transport: documentCache{c.Service}})
 	provider, err := oidc.NewProvider(ctx, issuer)
 	if err != nil {
-		c.req.Meta.Log.Warn("cannot read the configuration of an OIDC provider", "issuer", issuer, "err", err)
-		return nil, "", iamapi.Errorf("IDPCommunicationError", "The configuration of the issuer %s cannot be read; the proxy's log says why.", issuer)
+		return nil, unreadable("configuration", err)
 	}
 	// The library accepts only the asymmetric algorithms that the provider has announced.
 	id, err := provider.VerifierContext(ctx, &oidc.Config{SkipClientIDCheck: true, Now: c.host.Clock.Now}).Verify(ctx, raw)
-	if expired, ok := errors.AsType[*oidc.TokenExpiredError](err); ok {
-		return nil, "", iamapi.Errorf("ExpiredTokenException", "The token expired at %s.", expired.Expiry.UTC().Format(time.RFC3339))
-	} else if err != nil {
-		return nil, "", invalidToken("The token is invalid: %.200s.", err.Error())
+	switch expired, isExpired := errors.AsType[*oidc.TokenExpiredError](err); {
+	case err == nil:
+		return id, nil
+	case isExpired:
+		return nil, iamapi.Errorf("ExpiredTokenException", "The token expired at %s.", expired.Expiry.UTC().Format(time.RFC3339))
+	case strings.HasPrefix(err.Error(), keysFailure):
+		return nil, unreadable("keys", err)
 	}
-	i := slices.IndexFunc(id.Audience, func(audience string) bool { return slices.Contains(clientIDs, audience) })
-	if i < 0 || id.Subject == "" {
-		return nil, "", invalidToken("The token must have a subject, and a client ID of the provider as its audience; it has %.200q.", strings.Join(id.Audience, " "))
-	}
-	return id, id.Audience[i], nil
-}
-
-// claimValues returns the condition keys PROVIDER:CLAIM for the claims that are strings, booleans or lists of strings.
-func claimValues(id *oidc.IDToken, provider, audience string) (map[string][]string, error) {
-	var claims map[string]any
-	if err := id.Claims(&claims); err != nil {
-		return nil, invalidToken("The token's claims are invalid.")
-	}
-	if verified, known := claims["email_verified"]; known && fmt.Sprint(verified) != "true" {
-		delete(claims, "email")
-	}
-	claims["aud"], claims["app_id"] = audience, audience
-	values := map[string][]string{}
-	for name, value := range claims {
-		key := provider + ":" + strings.ToLower(name)
-		if _, shadows := claims[strings.ToLower(name)]; shadows && name != strings.ToLower(name) { // keys ignore case, and "SUB" must not count as "sub"
-			continue
-		}
-		list, ok := value.([]any)
-		if !ok {
-			list = []any{value}
-		}
-		for _, v := range list {
-			switch v.(type) {
-			case string, bool:
-				values[key] = append(values[key], fmt.Sprint(v))
-			}
-		}
-	}
-	return values, nil
+	return nil, invalidToken("The token is invalid: %.200s.", err.Error())
 }
 
 // NewTransport returns a transport for requests to OIDC providers. caFile may be empty for the system's CAs.
@@ -240,6 +241,9 @@ type documentCache struct{ *Service }
 
 func (d documentCache) RoundTrip(req *http.Request) (*http.Response, error) {
 	body, _, err := d.documents.get(req.Context(), req.URL.String(), 0, func(ctx context.Context) (*[]byte, int, error) {
+		if isExposed(req.URL) {
+			d.host.Log.Warn("reading from an OIDC provider without TLS, so others on the network can forge its tokens; use https", "url", req.URL.Redacted())
+		}
 		resp, err := d.transport.RoundTrip(req.Clone(ctx))
 		if err != nil {
 			return nil, len(req.URL.String()), err
