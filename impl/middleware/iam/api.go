@@ -151,7 +151,7 @@ func (c *call) run() (*result, error) {
 	case c.action == "AssumeRoleWithWebIdentity":
 		return c.assumeRoleWithWebIdentity()
 	case c.caller == nil:
-		return nil, iamapi.Errorf("MissingAuthenticationToken", "The request must be signed with Signature Version 4.")
+		return nil, iamapi.Errorf("MissingAuthenticationToken", "The request must be signed for IAM or STS, with Signature Version 4 or 2.")
 	case c.action == "GetCallerIdentity":
 		return c.getCallerIdentity(), nil
 	case c.action == "AssumeRole", c.action == "GetSessionToken":

@@ -41,11 +41,15 @@ func (r *request) signedAtWithinSkew(layout string) (time.Time, *s3err.Error) {
 	if f != nil {
 		return t, f
 	}
+	return t, r.checkSkew(t, layout)
+}
+
+func (r *request) checkSkew(t time.Time, layout string) *s3err.Error {
 	if seconds := t.Unix() - r.now.Unix(); max(seconds, -seconds) > int64(r.Skew/time.Second) {
-		return t, s3err.RequestTimeTooSkewed.New("RequestTime", t.UTC().Format(layout), "ServerTime", errorTime(r.now),
+		return s3err.RequestTimeTooSkewed.New("RequestTime", t.UTC().Format(layout), "ServerTime", errorTime(r.now),
 			"MaxAllowedSkewMilliseconds", strconv.FormatInt(r.Skew.Milliseconds(), 10))
 	}
-	return t, nil
+	return nil
 }
 
 // expired returns the error for a presigned URL that has expired at the given time.

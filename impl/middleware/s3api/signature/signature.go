@@ -19,6 +19,7 @@ import (
 	"crypto/subtle"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -50,13 +51,15 @@ type Signature struct {
 	Time    time.Time
 	Content Content
 
-	token     string // of a session
-	scope     string // version 4: date/region/s3/aws4_request
-	canonical string // version 4: the canonical request
-	altText   string // another string to sign that some clients use, or ""
-	formV4    bool   // the signature is that of a POST upload with version 4
-	head      link   // the request's own signature
-	last      link   // the most recently checked, which may be that of a chunk
+	token     string   // of a session
+	scope     string   // version 4: date/region/s3/aws4_request
+	canonical string   // version 4: the canonical request
+	altText   string   // another string to sign that some clients use, or ""
+	tokenless []string // version 2 URL: the strings to sign if the session token was added after signing
+	sha256    bool     // version 2: the HMAC is not that of SHA-1
+	formV4    bool     // the signature is that of a POST upload with version 4
+	head      link     // the request's own signature
+	last      link     // the most recently checked, which may be that of a chunk
 	keys      *KeyCache
 	key       atomic.Pointer[[]byte]
 	checked   atomic.Bool            // an auth filter has a secret for AccessKey
@@ -77,19 +80,9 @@ type request struct {
 }
 
 // Read parses the signature of a request. Both results are nil if it is unsigned. bucketInHost
-// is the bucket named by the Host header, or "".
+// is the bucket named by the Host header, or "". Read adds to req the headers that a version 2 URL has in its query.
 func Read(req *web.Request, bucketInHost string, set Settings, now time.Time) (*Signature, *s3err.Error) {
 	return (&request{Request: req, Settings: set, now: now, bucket: bucketInHost}).read()
-}
-
-// ReadQueryProtocol is Read for a request to IAM or STS, whose version 4 signature always covers the body. Any region is accepted,
-// because SDKs sign for IAM's global one.
-func ReadQueryProtocol(req *web.Request, body []byte, set Settings, now time.Time) (*Signature, *s3err.Error) {
-	if !strings.HasPrefix(req.Header.Get("Authorization"), algorithm+" ") || req.Query().Has("X-Amz-Credential") {
-		return nil, nil
-	}
-	set.AnyRegion = true
-	return (&request{Request: req, Settings: set, now: now, bodySum: hexSum(string(body))}).read()
 }
 
 func (r *request) read() (*Signature, *s3err.Error) {
@@ -149,8 +142,8 @@ func (s *Signature) Proof() *web.Proof {
 func (s *Signature) check(secret string) bool {
 	s.checked.Store(true)
 	if s.Version == 2 {
-		return equal(signV2(secret, s.head.text), s.head.signature) ||
-			s.altText != "" && equal(signV2(secret, s.altText), s.head.signature)
+		signs := func(text string) bool { return text != "" && equal(s.signV2(secret, text), s.head.signature) }
+		return signs(s.head.text) || signs(s.altText) || slices.ContainsFunc(s.tokenless, signs)
 	}
 	key := s.keys.verify(keyInputs{secret, s.scope}, s.head)
 	if key == nil && s.altText != "" {

@@ -3,8 +3,10 @@ package signature
 import (
 	"crypto/hmac"
 	"crypto/sha1"
+	"crypto/sha256"
 	"encoding/base64"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +14,8 @@ import (
 
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
+	"apus/impl/web"
+	"apus/impl/web/http1"
 )
 
 // headerV2 parses "AWS key:signature".
@@ -49,7 +53,34 @@ func (r *request) urlV2() (*Signature, *s3err.Error) {
 	if s.AccessKey == "" || query.Get("Signature") == "" {
 		return nil, s3err.AccessDenied.WithReason("invalid_query_auth")
 	}
+	if f := r.addHeadersFromQuery(); f != nil {
+		return nil, f
+	}
 	return r.finishV2(s, expires, query.Get("Signature"))
+}
+
+var headerName = regexp.MustCompile("^[\\w!#$%&'*+.^`|~-]+$")
+
+// addHeadersFromQuery treats parameters as if the client had sent them as headers, which version 2 signs. SDKs put
+// the signer's headers there because another party sends the request.
+func (r *request) addHeadersFromQuery() *s3err.Error {
+	for _, p := range web.ParseQuery(r.RawQuery) {
+		name := strings.ToLower(p.Name)
+		if !strings.HasPrefix(name, amzPrefix) && name != "content-md5" && name != "content-type" {
+			continue
+		}
+		// Otherwise the holder of a URL could pass several lines of the string to sign for one header.
+		if !headerName.MatchString(p.Name) || strings.ContainsFunc(p.Value, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }) {
+			return s3err.AccessDenied.WithReason("invalid_query_auth").WithMessage("The parameter %.64q is not a valid header.", p.Name)
+		}
+		key, value := http1.CanonicalName(name), strings.TrimSpace(p.Value)
+		if sent, ok := r.lookUp(name); !ok {
+			r.Header[key], r.sent[key] = []string{value}, []string{value}
+		} else if strings.Join(sent, ",") != value {
+			return s3err.AccessDenied.WithReason("invalid_query_auth").WithMessage("The request has %s with another value than its URL has.", name)
+		}
+	}
+	return nil
 }
 
 // checkExpiryV2 rejects an expired URL. A time after 2038 is treated as a mistake, such as
@@ -81,6 +112,10 @@ func (r *request) finishV2(s *Signature, date, signature string) (*Signature, *s
 	if r.bucket == "" && strings.Count(r.RawPath, "/") == 1 && r.RawPath != "/" {
 		// boto3 requests "/bucket" but signs "/bucket/".
 		s.altText = r.stringToSignV2(date, "/")
+	}
+	if token := r.value(strings.ToLower(tokenHeader)); s.Presigned && token != "" { // it only selects the secret
+		line := "\n" + strings.ToLower(tokenHeader) + ":" + token + "\n"
+		s.tokenless = []string{strings.Replace(s.head.text, line, "\n", 1), strings.Replace(s.altText, line, "\n", 1)}
 	}
 	return s, nil
 }
@@ -142,8 +177,12 @@ var subresources = [...]string{
 // could add them.
 var unsignable = [...]string{"attributes", "encryption", "legal-hold", "ownershipControls", "policyStatus", "retention"}
 
-func signV2(secret, text string) string {
-	h := hmac.New(sha1.New, []byte(secret))
+func (s *Signature) signV2(secret, text string) string {
+	sum := sha1.New
+	if s.sha256 {
+		sum = sha256.New
+	}
+	h := hmac.New(sum, []byte(secret))
 	h.Write([]byte(text))
 	return base64.StdEncoding.EncodeToString(h.Sum(nil))
 }
