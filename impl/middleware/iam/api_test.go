@@ -293,3 +293,17 @@ func TestConditionalChangeOfAPolicy(t *testing.T) {
 	owner.refused("ConcurrentModification", "DeleteUserPolicy", put...)
 	owner.call("DeleteUserPolicy", "UserName", "u", "PolicyName", "p", "IfDigest", iamapi.Document(text).Digest())
 }
+
+// Most new keys fall into a partition that has had no conditional write.
+func TestCreatingKeysWithANodeStopped(t *testing.T) {
+	owner := start(t, aio.Config{})
+	owner.user("u", "read-only")
+	require.NoError(t, owner.cluster.StopNode(1))
+	for range 8 {
+		key := owner.call("CreateAccessKey", "UserName", "u").AccessKey
+		u := owner.with(key.AccessKeyID, key.SecretAccessKey)
+		u.want(200, "GET /data/in/a", "")
+		owner.call("DeleteAccessKey", "UserName", "u", "AccessKeyId", key.AccessKeyID)
+		u.want(403, "GET /data/in/a", "")
+	}
+}

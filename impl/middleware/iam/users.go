@@ -101,8 +101,11 @@ func keyExists(id string) error {
 const claimTime = time.Minute
 
 func (c *call) claimKey(id string) error {
-	holder := cacheKey(c.target.Name)
-	_, err := c.write(directory.Name{Kind: directory.Key, Name: id}, func(r *directory.Record) error {
+	name, holder := directory.Name{Kind: directory.Key, Name: id}, cacheKey(c.target.Name)
+	if iamapi.IsGenerated(id) {
+		return c.store.InsertKey(c.ctx, &directory.Record{Name: name, ID: id, Holder: holder, Created: c.now()})
+	}
+	_, err := c.write(name, func(r *directory.Record) error {
 		if r.Exists() && r.Holder != holder {
 			if held, err := c.holds(r.Holder, id); err != nil {
 				return err

@@ -105,3 +105,39 @@ func TestFailedCreation(t *testing.T) {
 		assert.Equal(t, r.Exists(), g.etag != before, "a refusal confirms the record")
 	}
 }
+
+// Whichever requests fail, an inserted record can be read.
+func TestInsert(t *testing.T) {
+	key := Record{Name: Name{Kind: Key, Name: "AKIA1"}, ID: "AKIA1", Holder: alice}
+	for _, c := range []struct {
+		name                 string
+		conditional, plain   int // the statuses of the writes, where 0 stores the record
+		wantError, wantPlain bool
+	}{
+		{"healthy", 0, 0, false, false},
+		{"no voters", http.StatusServiceUnavailable, 0, false, true},
+		{"name in use", http.StatusPreconditionFailed, 0, true, false},
+		{"no quorum", http.StatusServiceUnavailable, http.StatusServiceUnavailable, true, true},
+		{"only on handoffs", http.StatusServiceUnavailable, http.StatusCreated, true, true},
+	} {
+		g, sentPlain := &register{}, false
+		proxy := web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+			status := 0
+			if req.Header.Get(swift.BackendIfNoneMatch) != "" {
+				status = c.conditional
+			} else if req.Method == http.MethodPut {
+				status, sentPlain = c.plain, true
+			}
+			if status != 0 {
+				return web.Empty(status)
+			}
+			return g.Serve(ctx, req)
+		})
+		s := Store{Proxy: proxy, Container: "records", Keys: keys, Clock: filtertest.NewClock(1_800_000_000), Client: web.NewRequest("POST", "/")}
+		assert.Equal(t, c.wantError, s.InsertKey(t.Context(), &key) != nil, c.name)
+		assert.Equal(t, c.wantPlain, sentPlain, c.name)
+		r, err := s.Get(t.Context(), key.Name)
+		require.NoError(t, err)
+		assert.Equal(t, !c.wantError, r.Exists(), c.name)
+	}
+}

@@ -1,7 +1,8 @@
 // Package directory stores the accounts, users, keys, roles and policies of the iam filter in the cluster itself.
 //
 // Each change is one conditional write of one record, and that is its commit point. Reads ask a majority. A user's record holds its
-// keys and policies, so it alone decides what a key may do; the record of a key only says whose it may be.
+// keys and policies, so it alone decides what a key may do; the record of a key only says whose it may be. That is why
+// [Store.InsertKey] can do without the condition.
 //
 // # Storage format
 //

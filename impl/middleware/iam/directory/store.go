@@ -185,13 +185,9 @@ func (s Store) swap(ctx context.Context, object string, old stored, next *Record
 			return err
 		}
 	}
-	req := s.request(http.MethodPut, object)
-	if next.Kind == Key && !next.Exists() && old.Exists() { // it gives no right, so its deletion needs no confirmation
-		req.Method = http.MethodDelete
-	} else {
-		body := s.Keys.Seal(object, next)
-		req.Body, req.ContentLength = bytes.NewReader(body), int64(len(body))
-		req.Header.Set("Content-Type", "application/octet-stream")
+	req := s.request(http.MethodDelete, object)
+	if next.Kind != Key || next.Exists() || !old.Exists() { // that of a key gives no right, so its deletion needs no confirmation
+		req = s.putRequest(object, next)
 	}
 	req.Header.Set(swift.BackendPrechecked, "true")
 	req.Header.Set(swift.BackendUseReserve, "true") // a full cluster can still revoke a key
@@ -216,6 +212,34 @@ func (s Store) swap(ctx context.Context, object string, old stored, next *Record
 		_ = s.putRow(ctx, object, at, deletes) // the change has been committed
 	}
 	return nil
+}
+
+func (s Store) putRequest(object string, r *Record) *web.Request {
+	req, body := s.request(http.MethodPut, object), s.Keys.Seal(object, r)
+	req.Body, req.ContentLength = bytes.NewReader(body), int64(len(body))
+	req.Header.Set("Content-Type", "application/octet-stream")
+	return req
+}
+
+// InsertKey stores the record of a key with a random name, which no other request can be writing.
+//
+// The first conditional write in a partition needs all its primaries, so InsertKey falls back on an unconditional one.
+// Handoffs can acknowledge that, so a majority read confirms it. At worst the key is unknown until its record has been replicated.
+func (s Store) InsertKey(ctx context.Context, r *Record) error {
+	object := r.Name.String()
+	if err := s.swap(ctx, object, stored{}, r); err == nil || errors.Is(err, errConflict) {
+		return err
+	}
+	req := s.putRequest(object, r)
+	resp := s.Proxy.Serve(ctx, req)
+	if resp.Discard(); !resp.OK() {
+		return unexpected(req, resp)
+	}
+	found, err := s.read(ctx, object)
+	if err == nil && found.Holder != r.Holder {
+		err = fmt.Errorf("the primaries lack the new record %q", object)
+	}
+	return err
 }
 
 // putRow sends a row to a quorum of the container's servers, which create the container if necessary.
