@@ -2,7 +2,7 @@
 // roles: it parses policy documents and evaluates requests against them.
 //
 // Nothing in a document is ignored in a way that gives a right: what cannot be enforced is rejected,
-// or else counts against the request.
+// or else counts against the request. An action that is not implemented matches no request.
 //
 // # Condition keys
 //
