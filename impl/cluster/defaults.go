@@ -61,6 +61,7 @@ memcache_backend = local
 immutable_parts = true
 max_upload_part_num = 10000
 lifecycle = true
+policies_in_swift_api = true
 [filter:slo]
 max_manifest_segments = 10000
 max_manifest_size = 16777216

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"crypto/md5"
 	"encoding/base64"
 	"encoding/json"
@@ -33,7 +34,8 @@ const (
 func (v *visit) send(r *http.Request) *web.Response {
 	req := web.NewRequest(r.Method, r.URL.Path)
 	req.RawPath, req.RawQuery, req.Header, req.Host, req.ContentLength = r.URL.EscapedPath(), r.URL.RawQuery, r.Header.Clone(), r.URL.Host, r.ContentLength
-	req.RemoteAddr, req.TLS, req.Meta.Log, req.Meta.Start = v.req.RemoteAddr, v.req.TLS, v.req.Meta.Log, v.now()
+	req.RemoteAddr, req.TLS, req.TLSVersion = v.req.RemoteAddr, v.req.TLS, v.req.TLSVersion
+	req.Meta.Log, req.Meta.Start = v.req.Meta.Log, v.now()
 	if r.Body != nil {
 		req.Body = r.Body
 	}
@@ -43,9 +45,14 @@ func (v *visit) send(r *http.Request) *web.Response {
 	for name, values := range resp.Header { // S3 spells some otherwise
 		received[http.CanonicalHeaderKey(name)] = values
 	}
-	resp.Header = received
+	if resp.Header = received; resp.Status == http.StatusForbidden {
+		received.Set(verdictHeader, req.Meta.Explanation())
+	}
 	return resp
 }
+
+// verdictHeader holds the reason for a 403, as package access has given it. A response to HEAD has no message, and that of S3 tells only IAM users.
+const verdictHeader = "X-Backend-Verdict"
 
 // RoundTrip implements http.RoundTripper.
 func (v *visit) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -151,10 +158,12 @@ func (v *visit) open(r s3Request) (*web.Response, error) {
 		return resp, nil
 	}
 	text, _ := resp.ReadAll(maxDocument) // the status says enough
-	return nil, s3Error(resp.Status, text)
+	refused := s3Error(resp.Status, text)
+	refused.Message = cmp.Or(resp.Header.Get(verdictHeader), refused.Message)
+	return nil, refused
 }
 
-func s3Error(status int, text []byte) error {
+func s3Error(status int, text []byte) *iamapi.Error {
 	var e struct{ Code, Message string }
 	_ = xml.Unmarshal(text, &e) // a response to HEAD has no body
 	return &iamapi.Error{Status: status, Code: e.Code, Message: e.Message}
@@ -219,7 +228,7 @@ func (v *visit) swift() (swiftClient, error) {
 		}
 		resp := v.send(req)
 		if resp.Discard(); !resp.OK() {
-			return nil, refusal(resp.Status, map[int]string{http.StatusForbidden: "Only an owner of the account can change this."}[resp.Status])
+			return nil, refusal(resp.Status, resp.Header.Get(verdictHeader))
 		}
 		return resp.Header, nil
 	}

@@ -75,8 +75,6 @@ func (v *visit) objectPage() (*web.Response, error) {
 			return v.page("object", "buckets", d.Name, d)
 		case status == http.StatusNotFound:
 			err = refusal(status, "The object does not exist.")
-		case status == http.StatusForbidden:
-			err = refusal(status, "No policy allows you to read this object.")
 		}
 		return nil, err
 	}

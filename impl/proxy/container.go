@@ -137,8 +137,7 @@ func (c *call) refreshInfo(resp *web.Response, strong bool) (readACL, dbState st
 	if c.req.Method == http.MethodHead {
 		return info.SetContainer(c.ctx, c.req, p.Account, p.Container, resp.Status, resp.Header).ReadACL, "", resp.Status
 	}
-	authorized := c.allowed || c.req.Authorize == nil
-	if !resp.OK() || strong || authorized && (c.req.Meta.Cache == nil || info.RequiresMajority(c.req)) {
+	if !resp.OK() || strong || c.allowed && (c.req.Meta.Cache == nil || info.RequiresMajority(c.req)) {
 		return resp.Header.Get("X-Container-Read"), "", resp.Status
 	}
 	cached := info.Container(c.ctx, c.Server, c.req, p.Account, p.Container)

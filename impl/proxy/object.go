@@ -16,6 +16,7 @@ import (
 	"apus/impl/proxy/fragments"
 	"apus/impl/ring"
 	"apus/impl/swift"
+	"apus/impl/swift/effect"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
@@ -146,6 +147,10 @@ func readObject(c *call) *web.Response {
 		resp = c.getObject(t, unranged)
 	}
 	c.noteQuorum(t, resp.Status)
+	if c.foundOtherObject(resp) {
+		resp.Abandon()
+		return web.Plain(http.StatusServiceUnavailable, "The object has changed since the request was authorized. Repeat it.")
+	}
 	if resp.OK() && atrest.Encrypted(resp.Header) && !c.acceptsCiphertext() {
 		return c.refuseCiphertext(resp)
 	}
@@ -157,6 +162,16 @@ func readObject(c *call) *web.Response {
 		resp.Header.Set("Content-Type", cleanContentType(v))
 	}
 	return resp
+}
+
+// foundOtherObject reports whether a response describes another object than the one whose metadata has authorized the read.
+func (c *call) foundOtherObject(resp *web.Response) bool {
+	describesObject := resp.Status != http.StatusNotFound && resp.Header["X-Timestamp"] != nil
+	if !describesObject || !c.req.NeedsPermit() {
+		return false
+	}
+	on := effect.TargetOf(c.path)
+	return !on.Part && !c.req.Meta.Permit.Accepts(on, resp.Header)
 }
 
 // isRangeStatus reports whether status results from applying a Range header.

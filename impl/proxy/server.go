@@ -192,15 +192,18 @@ func (s *Server) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if err := p.CheckReserved(false); err != nil {
 		return web.Escaped(http.StatusBadRequest, err.Error())
 	}
-	if req.Authorize != nil {
-		switch denial := req.Authorize(ctx, req); {
-		case denial == nil:
-			c.allowed = true
-		case !v.delayDenial:
+	if req.Confined() && !c.prechecked() { // any request may finish a write that a record has committed
+		if denial := req.CheckPermit(); denial != nil {
 			return denial
-		default:
-			denial.Discard()
 		}
+	}
+	switch denial := req.CheckAccess(ctx); {
+	case denial == nil:
+		c.allowed = true
+	case !v.delayDenial:
+		return denial
+	default:
+		denial.Discard()
 	}
 	resp := c.serveCORS(v)
 	if id := resp.Header.Get(swift.BackendReplacedUploadID); id != "" && req.Meta.ManifestReplaced != nil && !c.unlisted() {
@@ -261,10 +264,10 @@ func allowList(verbs map[string]verb) string {
 // authorized.
 func (c *call) authorize(acl string) *web.Response {
 	c.req.ACL = acl
-	if c.allowed || c.req.Authorize == nil {
+	if c.allowed {
 		return nil
 	}
-	return c.req.Authorize(c.ctx, c.req)
+	return c.req.CheckAccess(c.ctx)
 }
 
 // ring returns the named ring, or an error response if it cannot be loaded.

@@ -69,6 +69,10 @@ const (
 	BackendRequireQuorum = "X-Backend-Require-Quorum"
 )
 
+// BackendLinkTarget, in the response to a read that has followed links, is the encoded path of the object that it describes.
+// Unlike Content-Location, no filter rewrites it.
+const BackendLinkTarget = "X-Backend-Link-Target"
+
 // Headers with which a filter takes over some duties of the proxy app; see package record.
 const (
 	// BackendDryRun makes the proxy app authorize and validate a write, and respond with 204 instead of making it.

@@ -37,7 +37,8 @@ type conn struct {
 	remote     string // client address
 	local      string // server address; "" means the connection's local address
 	tls        bool
-	secure     bool // tls, or TLS terminated by a PROXY protocol proxy
+	version    uint16 // of TLS; see tlsVersion
+	secure     bool   // tls, or TLS terminated by a PROXY protocol proxy
 	state      atomic.Int32
 	evictable  atomic.Bool // no request since the last eviction pass
 	hasRequest atomic.Bool // a complete request head has been read
@@ -53,6 +54,14 @@ func newConn(r *serveLoop, nc net.Conn) *conn {
 	_, c.tls = nc.(*tls.Conn)
 	c.secure = c.tls
 	return c
+}
+
+// tlsVersion returns the version of TLS that the handshake has chosen, or 0.
+func (c *conn) tlsVersion() uint16 {
+	if secured, ok := c.nc.(*tls.Conn); ok && c.version == 0 {
+		c.version = secured.ConnectionState().Version
+	}
+	return c.version
 }
 
 // serve serves requests until the connection ends.

@@ -53,7 +53,7 @@ func (x *exchange) buildRequest() *Response {
 	x.req = Request{
 		Method: head.Method, Path: swift.Unquote(raw), RawPath: raw, RawQuery: query,
 		Header: head.Header, Sent: sent, Body: http.NoBody, ContentLength: head.Length,
-		RemoteAddr: x.c.remote, Host: head.Host, Proto: head.Proto, TLS: x.c.secure, Meta: &x.meta,
+		RemoteAddr: x.c.remote, Host: head.Host, Proto: head.Proto, TLS: x.c.secure, TLSVersion: x.c.tlsVersion(), Meta: &x.meta,
 	}
 	if x.req.Host == "" {
 		// Without a Host header, use the address that the client connected to.

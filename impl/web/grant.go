@@ -3,7 +3,7 @@ package web
 import (
 	"context"
 
-	"apus/impl/swift"
+	"apus/impl/swift/effect"
 )
 
 // Grant holds the decisions of auth filters about a request, and the inputs to those
@@ -47,27 +47,33 @@ type Grant struct {
 	// manifest or a symlink arrives in its stored form, possibly before its target, and is
 	// stored unchanged. Object versioning also sets it to archive a static symlink.
 	Verbatim bool
-	// CopyOf is set by the copy filter on the PUT that stores a copy.
-	CopyOf *CopySource
+	// Gate, when set by a filter in front of the auth filter, has the last word before Veto and Bar. It can allow what
+	// the auth filter has refused.
+	Gate Gate
+	// Declared and CopyOf are what filters know about the request's effects; see [effect.Request]. Sub-requests do not inherit them.
+	Declared []effect.Effect
+	CopyOf   []effect.Target
+
+	confined bool // see Request.Permitted
 }
 
-// CopySource is the object that a PUT copies.
-type CopySource struct {
-	swift.Path
-	ByVersionID bool
-}
+// Gate decides about a request from the decision of an auth filter, and from the sender that this has passed to [Grant.DecideFor].
+type Gate = func(ctx context.Context, req *Request, sender any, authorize Authorizer) *Response
 
 // Authorizer returns the response that denies a request, or nil if it is allowed.
 type Authorizer = func(context.Context, *Request) *Response
 
-// Decide sets Authorize to an auth filter's authorizer, combined with Review, Veto and
-// Bar.
-func (g *Grant) Decide(authorize Authorizer) {
+// Decide sets Authorize to an auth filter's authorizer, combined with Review, Gate, Veto and
+// Bar. Bucket policies do not know the sender, so any Deny closes a bucket to all but owners.
+func (g *Grant) Decide(authorize Authorizer) { g.DecideFor(nil, authorize) }
+
+// DecideFor is like Decide, for an auth filter that knows the sender as an access.Sender.
+func (g *Grant) DecideFor(sender any, authorize Authorizer) {
 	if review, inner := g.Review, authorize; review != nil {
 		authorize = func(ctx context.Context, req *Request) *Response { return review(ctx, req, inner) }
 	}
-	denyNonOwner, denyAny := g.Veto, g.Bar
-	if denyNonOwner == nil && denyAny == nil {
+	gate, denyNonOwner, denyAny := g.Gate, g.Veto, g.Bar
+	if gate == nil && denyNonOwner == nil && denyAny == nil {
 		g.Authorize = authorize
 		return
 	}
@@ -75,7 +81,12 @@ func (g *Grant) Decide(authorize Authorizer) {
 		// Owning the source of a copy is independent of owning its destination.
 		preAuthorized := req.Owner && req.AuthorizeOverride
 		req.Owner = false
-		denial := authorize(ctx, req)
+		var denial *Response
+		if gate != nil {
+			denial = gate(ctx, req, sender, authorize)
+		} else {
+			denial = authorize(ctx, req)
+		}
 		owner := req.Owner
 		req.Owner = preAuthorized || owner
 		if denial == nil && denyAny != nil {
@@ -88,11 +99,27 @@ func (g *Grant) Decide(authorize Authorizer) {
 	}
 }
 
+// CheckSynced applies Gate and Bar to a request of container sync, whose signature takes the place of the auth filter. Like
+// an owner's request in Swift, it is subject to no bucket policy.
+func (r *Request) CheckSynced(ctx context.Context) *Response {
+	if r.Gate != nil {
+		asOwner := *r
+		asOwner.Owner = true
+		if denial := r.Gate(ctx, &asOwner, nil, func(context.Context, *Request) *Response { return nil }); denial != nil {
+			return denial
+		}
+	}
+	if r.Bar != nil {
+		return r.Bar(ctx, r)
+	}
+	return nil
+}
+
 // inherited returns the part of a Grant that a sub-request keeps. Reseller privilege is not
 // inherited: as in Swift, a filter's sub-requests for a reseller are subject to normal quotas.
 func (g *Grant) inherited() Grant {
 	return Grant{
 		Authorize: g.Authorize, Veto: g.Veto, Bar: g.Bar, AuthorizeOverride: g.AuthorizeOverride, CleanACL: g.CleanACL, Owner: g.Owner, Proof: g.Proof,
-		Review: g.Review,
+		Review: g.Review, Gate: g.Gate,
 	}
 }

@@ -10,7 +10,7 @@ import (
 // Tokens and signatures keep a prefix so that they can be correlated. Keys, which are
 // user-chosen and long-lived, are hidden entirely.
 var (
-	secretParams  = [...]string{"temp_url_sig", "Signature", "X-Amz-Signature", "X-Amz-Security-Token", "x-amz-security-token", "WebIdentityToken", "SecretAccessKey", "swiftinfo_sig"}
+	secretParams  = [...]string{"temp_url_sig", "Signature", "X-Amz-Signature", "X-Amz-Security-Token", "x-amz-security-token", "SecurityToken", "WebIdentityToken", "SecretAccessKey", "swiftinfo_sig"}
 	secretHeaders = [...]string{"X-Auth-Token", "X-Storage-Token", "X-Service-Token", "X-Amz-Security-Token", "Authorization", "Cookie"}
 	keyHeaders    = [...]string{
 		"X-Auth-Key", "X-Storage-Pass", "X-Container-Sync-Key",

@@ -31,6 +31,7 @@ import (
 
 	"apus/impl/event"
 	"apus/impl/swift"
+	"apus/impl/swift/effect"
 )
 
 // MethodRewrite is the method of a sub-request that has the versioned_writes filter store an object again
@@ -85,6 +86,8 @@ type Request struct {
 	Host       string
 	Proto      string // "HTTP/1.1"
 	TLS        bool   // the connection is encrypted
+	// TLSVersion is that of the connection, such as tls.VersionTLS13. It is 0 if a load balancer has terminated TLS.
+	TLSVersion uint16
 
 	// Meta travels with the request through the pipeline and is shared with
 	// its sub-requests.
@@ -125,6 +128,8 @@ type Meta struct {
 	// WithinLimit is set if the user is limited to some buckets. A filter consults it before it uses
 	// its own rights in a container that does not belong to the request's bucket.
 	WithinLimit func(account, container string) bool
+	// Permit holds what the client has been authorized to do so far.
+	Permit effect.Permit
 	// LogPath is set by a filter that rewrites the path of the client's request. The access
 	// log then shows LogPath.
 	LogPath string
@@ -210,7 +215,7 @@ func NewRequest(method, path string) *Request {
 func (r *Request) Sub(method, path, source string) *Request {
 	s := &Request{
 		Method: method, Path: path, Header: http.Header{}, Body: http.NoBody,
-		RemoteAddr: r.RemoteAddr, Host: r.Host, Proto: r.Proto, TLS: r.TLS,
+		RemoteAddr: r.RemoteAddr, Host: r.Host, Proto: r.Proto, TLS: r.TLS, TLSVersion: r.TLSVersion,
 		Meta: r.Meta, Source: source, Grant: r.inherited(),
 	}
 	for _, name := range [...]string{"User-Agent", "Referer"} {
@@ -222,11 +227,11 @@ func (r *Request) Sub(method, path, source string) *Request {
 }
 
 // PreAuthorized is like Sub, but the sub-request bypasses authorization, as when a filter
-// reads its own settings. Any auth filter later in the pipeline lets it through.
+// reads its own settings. Any auth filter later in the pipeline lets it through. To act for the client, use [Request.Permitted].
 func (r *Request) PreAuthorized(method, path, source string) *Request {
 	s := r.Sub(method, path, source)
 	s.Authorize, s.Veto, s.Bar, s.AuthorizeOverride = nil, nil, nil, true
-	s.Review, s.Owner = nil, true
+	s.Review, s.Gate, s.Owner = nil, nil, true
 	return s
 }
 

@@ -29,7 +29,7 @@ func AuthorizeWrite(ctx context.Context, next web.Handler, req *web.Request) *we
 	}
 	check := *req
 	check.ACL = ""
-	denial := check.Authorize(ctx, &check)
+	denial := check.CheckAccess(ctx)
 	_, path, ok := req.Swift()
 	if denial == nil || !ok || !path.IsObject() {
 		return denial
@@ -43,7 +43,7 @@ func AuthorizeWrite(ctx context.Context, next web.Handler, req *web.Request) *we
 	if req.Header.Get("X-Timestamp") != "" { // container sync
 		check.SyncKey = container.SyncKey
 	}
-	return check.Authorize(ctx, &check)
+	return check.CheckAccess(ctx)
 }
 
 // ProbeWrite is like AuthorizeWrite, for a filter that may precede the auth filter. It sends

@@ -89,6 +89,11 @@ func (c *ContainerInfo) VersionsContainer() string {
 	return name
 }
 
+// HasArchive reports whether the container has legacy versioning.
+func (c *ContainerInfo) HasArchive() bool {
+	return c.Sysmeta["versions-location"] != "" || c.Versions != ""
+}
+
 // OK reports whether the account exists or would be auto-created by a write.
 func (a *AccountInfo) OK() bool { return a.Status/100 == 2 }
 

@@ -1,6 +1,7 @@
 package copy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/swift"
+	"apus/impl/swift/effect"
 	"apus/impl/web"
 )
 
@@ -111,7 +113,9 @@ func (t *task) put(src *web.Response) *web.Request {
 	p.Header = mergeHeaders(src.Header, t.header(), config.Truth(t.client.Header.Get("X-Fresh-Metadata")))
 	p.Header.Set("Content-Length", strconv.FormatInt(src.ContentLength, 10))
 	query := t.query()
-	p.CopyOf = &web.CopySource{Path: t.from, ByVersionID: query.Get("version-id") != ""}
+	from := effect.TargetOf(t.from)
+	from.Version = cmp.Or(from.Version, query.Get("version-id"))
+	p.CopyOf = web.CopySources(from, src.Header)
 	_, static := src.Header["X-Static-Large-Object"]
 	_, dynamic := src.Header["X-Object-Manifest"]
 	dynamic = dynamic && !static

@@ -261,8 +261,8 @@ func (c *call) ownDecision(r *policy.Request) (d policy.Decision) {
 // policyRequest returns the request for the action on a resource. more has the values of further condition keys.
 func (c *call) policyRequest(service, arn string, p policy.Principal, more map[string][]string) *policy.Request {
 	return &policy.Request{Service: service, Action: c.action, ARN: arn, Principal: p, Value: func(key string) ([]string, error) {
-		if values, ok := policy.ClientValue(key, p, c.req, c.host.Clock.Now()); ok {
-			return values, nil
+		if values, ok, err := policy.ClientValue(key, p, c.req, c.host.Clock.Now()); ok {
+			return values, err
 		}
 		return more[strings.ToLower(key)], nil
 	}}

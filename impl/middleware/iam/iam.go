@@ -37,11 +37,11 @@ import (
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/middleware"
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/iam/directory"
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
-	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
 
@@ -98,7 +98,9 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	env.Info.Provide(s)
 	env.Info.Register("iam", map[string]any{"revocation_seconds": MaxAge.Seconds()})
-	return func(next web.Handler) web.Handler { return &filter{s, next} }, nil
+	return func(next web.Handler) web.Handler {
+		return &filter{s, next, &access.Gate{Next: next, Clock: env.Host.Clock}}
+	}, nil
 }
 
 const secretsRemedy = "must list secrets of at least 32 bytes in base64, separated by commas and the same on every proxy; make one with: openssl rand -base64 32"
@@ -132,6 +134,7 @@ func (s *Service) swiftAccount(name, own string) string {
 type filter struct {
 	*Service
 	next web.Handler
+	gate *access.Gate
 }
 
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
@@ -146,7 +149,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		if err != nil {
 			return f.refuse(req, err)
 		}
-		f.admit(req, caller)
+		f.admit(ctx, req, caller)
 	}
 	return f.next.Serve(ctx, req)
 }
@@ -164,23 +167,8 @@ func (f *filter) serveSigned(ctx context.Context, req *web.Request) {
 	}
 	if caller := CallerOf(p); caller != nil {
 		req.ResolveAccount()
-		f.admit(req, caller)
+		f.admit(ctx, req, caller)
 	}
-}
-
-// admit makes a request the caller's.
-func (f *filter) admit(req *web.Request, c *Caller) {
-	m := req.Meta
-	m.Mu.Lock() // the sub-requests of an earlier filter may be concurrent
-	if m.User != user {
-		m.User, m.UserID = user, c.Principal.DisplayName
-		if !c.Owner {
-			m.WithinLimit = func(account, container string) bool { return f.mayUseContainer(c, req, account, container) }
-		}
-	}
-	m.Mu.Unlock()
-	req.Decide(func(ctx context.Context, r *web.Request) *web.Response { return f.authorize(ctx, c, r) })
-	req.CleanACL, req.Reseller = acl.Clean, false
 }
 
 // refusal returns what a client learns of a failed authentication.

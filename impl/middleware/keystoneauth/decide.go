@@ -26,7 +26,7 @@ func targetOf(path string) (t target) {
 }
 
 // access holds the parts of a request on which its authorization depends.
-type access struct {
+type attempt struct {
 	target
 	method  string
 	acl     string // of the container, for this method
@@ -34,8 +34,8 @@ type access struct {
 	synced  bool // the request has the container's sync key
 }
 
-func accessOf(req *web.Request) access {
-	a := access{target: targetOf(req.Path), method: req.Method, acl: req.ACL}
+func accessOf(req *web.Request) attempt {
+	a := attempt{target: targetOf(req.Path), method: req.Method, acl: req.ACL}
 	if a.acl != "" {
 		a.referer = req.Header.Get("Referer")
 	}
@@ -56,7 +56,7 @@ const (
 )
 
 // decide authorizes a request of u, who is nil if anonymous.
-func (s *settings) decide(u *user, a access) verdict {
+func (s *settings) decide(u *user, a attempt) verdict {
 	switch {
 	case a.method == http.MethodOptions:
 		return allowed
@@ -90,7 +90,7 @@ func (p *prefix) admitsOperator(u *user) bool {
 
 // decideByACL authorizes a user whose roles do not suffice. ownProject reports whether the
 // account belongs to the user's project.
-func (s *settings) decideByACL(u *user, a access, ownProject bool) verdict {
+func (s *settings) decideByACL(u *user, a attempt, ownProject bool) verdict {
 	list := acl.Parse(a.acl)
 	named := func() bool {
 		return s.allowNames && s.isDefault(u.domain) && s.isDefault(u.projectDomain) && grants(list, u, true)
@@ -112,7 +112,7 @@ func (s *settings) decideByACL(u *user, a access, ownProject bool) verdict {
 }
 
 // isPublic reports whether a request is allowed whoever sends it.
-func (a access) isPublic(list acl.List) bool {
+func (a attempt) isPublic(list acl.List) bool {
 	return a.synced || list.ReferrerAllowed(a.referer) && (a.object != "" || list.HasGroup(acl.ReferrerListings))
 }
 

@@ -132,7 +132,7 @@ func TestDecide(t *testing.T) {
 		{name: "OPTIONS is not ownership", user: alice("admin"), request: "OPTIONS AUTH_p1/c", want: allowed},
 	} {
 		method, path, _ := strings.Cut(cmp.Or(c.request, "GET AUTH_p1/c"), " ")
-		a := access{target: targetOf("/v1/" + path), method: method, acl: c.acl, referer: c.referer, synced: c.synced}
+		a := attempt{target: targetOf("/v1/" + path), method: method, acl: c.acl, referer: c.referer, synced: c.synced}
 		if got := parseSettings(t, c.options).decide(c.user, a); got != c.want {
 			t.Errorf("%s: verdict %d, want %d", c.name, got, c.want)
 		}

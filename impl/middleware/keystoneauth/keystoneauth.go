@@ -77,7 +77,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	}
 	if u != nil || f.authorizesAnonymous(req) {
 		c := &caller{filter: f, user: u, unverified: identity.IsUnavailable(req.Header)}
-		req.Decide(c.authorize)
+		req.DecideFor(c, c.authorize)
 		req.CleanACL = acl.Clean
 	}
 	resp := f.next.Serve(ctx, req)

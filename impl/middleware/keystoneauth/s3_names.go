@@ -2,10 +2,12 @@ package keystoneauth
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
 	"apus/impl/client/info"
+	"apus/impl/middleware/access"
 	"apus/impl/web"
 )
 
@@ -16,25 +18,45 @@ import (
 // anyDomain in the option s3_name_domains makes every name identify its user, as in Swift.
 const anyDomain = "*"
 
-// nameS3User sets the names under which s3api knows u. It reports false if the account is unavailable:
-// without one of the names, a policy that denies it would not apply.
+// nameS3User sets the names under which s3api knows u. It reports false if the account is unavailable.
 func (f *filter) nameS3User(ctx context.Context, req *web.Request, u *user) bool {
 	p := req.Proof
-	own, accountDomain := f.prefixOf(p.Account, u.project) != nil, u.projectDomain
+	who, err := f.identityOf(ctx, req, u, p.Account)
+	if err == nil {
+		p.User, p.DisplayName, p.Aliases = who.Principal.Key, who.Principal.DisplayName, who.Principal.Aliases
+	}
+	return err == nil
+}
+
+// IdentityIn implements [access.Sender].
+func (c *caller) IdentityIn(ctx context.Context, req *web.Request, account string) (*access.Identity, error) {
+	if c.user == nil {
+		return access.Anyone(), nil
+	}
+	return c.identityOf(ctx, req, c.user, account)
+}
+
+var errNoAccountInfo = errors.New("the domain of the account's project is unavailable")
+
+// identityOf returns u under its names in an account. It fails if the account is unavailable: without one of the names, a policy that
+// denies it would not apply.
+func (f *filter) identityOf(ctx context.Context, req *web.Request, u *user, account string) (*access.Identity, error) {
+	own, home, accountDomain := f.prefixOf(account, u.project) != nil, account, u.projectDomain
 	if !own {
 		// An account without this sysmeta is not assumed to be in the default domain: Swift's s3api
 		// creates such accounts in any domain.
-		a := info.Account(ctx, f.next, req, p.Account)
+		a := info.Account(ctx, f.next, req, account)
 		if a.Status >= 500 {
-			return false
+			return nil, errNoAccountInfo
 		}
-		accountDomain = a.Sysmeta[projectDomainKey]
+		home, accountDomain = f.prefixes[0].text+u.project, a.Sysmeta[projectDomainKey]
 	}
-	p.User, p.DisplayName = u.project+":"+u.id, u.projectName+":"+u.name
+	shown := u.projectName + ":" + u.name
+	var aliases []string
 	if f.isS3NameUnique(u, own, accountDomain) {
-		p.Aliases = []string{p.DisplayName}
+		aliases = []string{shown}
 	}
-	return true
+	return access.ConfiguredUser(u.project+":"+u.id, home, aliases, shown), nil
 }
 
 // isS3NameUnique reports whether "project name:user name" identifies u in an account whose

@@ -12,6 +12,7 @@ import (
 	"apus/impl/object/collector"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -127,7 +128,7 @@ func (m *uploadManager) endUploads(p swift.Path, before swift.Timestamp, watch h
 			break
 		}
 		u, number, ok := multipart.Parse(swift.Path{Account: p.Account, Container: p.Container, Object: row.Name})
-		if !ok || u == last || !multipart.IsUploadID(u.ID) {
+		if !ok || u == last || !objectlock.IsUploadID(u.ID) {
 			continue
 		}
 		bound := row.Generation() != ""

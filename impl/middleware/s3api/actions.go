@@ -1,9 +1,14 @@
 package s3api
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
+
+	"apus/impl/middleware/access"
+	"apus/impl/middleware/s3api/chunks"
+	"apus/impl/swift/effect"
 )
 
 // actions maps a resource name and a method to the policy action names for a bucket and for an
@@ -42,20 +47,6 @@ func settingActions(name string) map[string][2]string {
 	return map[string][2]string{"GET": {"Get" + name}, "PUT": {"Put" + name}, "DELETE": {"Put" + name}}
 }
 
-// versionedActions are the actions that have a different name when the request specifies a
-// version.
-var versionedActions = map[string]bool{
-	"GetObject": true, "GetObjectAcl": true, "GetObjectAttributes": true, "GetObjectTagging": true,
-	"PutObjectAcl": true, "PutObjectTagging": true, "DeleteObject": true, "DeleteObjectTagging": true,
-}
-
-func actionName(name string, versioned bool) string {
-	if versioned && versionedActions[name] {
-		return strings.Replace(name, "Object", "ObjectVersion", 1)
-	}
-	return name
-}
-
 // action returns the policy action of the request on resource r.
 func (c *call) action(r resource) string {
 	names := actions[r.name][c.client.Method]
@@ -65,7 +56,7 @@ func (c *call) action(r resource) string {
 	case c.key == "":
 		return names[0]
 	}
-	return actionName(names[1], c.query.Has("versionId"))
+	return access.ActionName(names[1], c.query.Has("versionId"))
 }
 
 // policyTarget returns the resource on which a policy decides the request's action. Only operations on
@@ -78,49 +69,65 @@ func (c *call) policyTarget(action string) resourceRef {
 	return target
 }
 
-// requiredAction is a policy action that a request needs.
-type requiredAction struct {
-	action string
-	// implied marks an action that needs no Allow of its own, but that the policy must not deny.
-	implied bool
+// effectsOf returns the effect of an action, and those that the request's headers and conditions add to it.
+func (a *authorizer) effectsOf(action string, target resourceRef, conditions http.Header) []effect.Effect {
+	c, on := a.call, a.call.on(target)
+	effects := []effect.Effect{effect.ForAction(action, on, effect.Required)}
+	add := func(applies bool, action string, need effect.Need) {
+		if applies {
+			effects = append(effects, effect.ForAction(action, on, need))
+		}
+	}
+	switch action {
+	case "GetObjectAttributes", "GetObjectVersionAttributes":
+		add(true, "GetObject", effect.Required)
+	case "PutObject":
+		add(comparesETag(conditions), "GetObject", effect.Implied)
+		add(a.formTags != nil || c.header.Get(tagHeader) != "", "PutObjectTagging", effect.Required)
+		add(c.header.Get(lockModeHeader) != "", "PutObjectRetention", effect.Required)
+		add(c.header.Get(lockHoldHeader) != "", "PutObjectLegalHold", effect.Required)
+		add(c.requestsExpiry(), "DeleteObject", effect.Incidental)
+		add(c.header["X-Amz-Acl"] != nil || c.hasGrantHeaders(), "PutObjectAcl", c.needOfObjectACL())
+	case "DeleteObject":
+		add(comparesETag(conditions), "GetObject", effect.Implied)
+	case "DeleteObjectVersion":
+		add(comparesETag(conditions), "GetObject", effect.Implied)
+		add(a.requestsBypass(), "BypassGovernanceRetention", effect.Required)
+	case "PutObjectRetention":
+		add(a.requestsBypass(), "BypassGovernanceRetention", effect.Required)
+	}
+	return effects
 }
 
-// requiredActions returns the named action and any others that the request's headers and conditions require.
-func (a *authorizer) requiredActions(name string, conditions http.Header) []requiredAction {
-	list := []requiredAction{{action: name}}
+// comparesETag reports whether a write's conditions can confirm a guess of the object's content.
+func comparesETag(conditions http.Header) bool {
 	etags := slices.Concat(conditions.Values("If-Match"), conditions.Values("If-None-Match"))
-	comparesETag := strings.Trim(strings.Join(etags, ""), "* \t") != "" // which confirms a guess of the content
-	if comparesETag && (name == "PutObject" || name == "DeleteObject" || name == "DeleteObjectVersion") {
-		list = append(list, requiredAction{actionName("GetObject", name == "DeleteObjectVersion"), true})
+	return strings.Trim(strings.Join(etags, ""), "* \t") != ""
+}
+
+func (c *call) hasGrantHeaders() bool { return chunks.HasKeyPrefix(c.header, "X-Amz-Grant-") }
+
+// needOfObjectACL returns who needs an Allow for the ACL of an upload. No one does if it gives others no access.
+func (c *call) needOfObjectACL() effect.Need {
+	private := slices.Contains([]string{"", "private", "bucket-owner-full-control"}, c.header.Get("X-Amz-Acl"))
+	if !c.s3ACL || private && !c.hasGrantHeaders() {
+		return effect.Implied
 	}
-	add := func(header, name string) {
-		if a.call.header.Get(header) != "" {
-			list = append(list, requiredAction{action: name})
-		}
-	}
-	switch name {
-	case "GetObjectAttributes", "GetObjectVersionAttributes":
-		list = append(list, requiredAction{action: strings.TrimSuffix(name, "Attributes")})
-	case "PutObject":
-		if a.formTags != nil {
-			list = append(list, requiredAction{action: "PutObjectTagging"})
-		}
-		add(tagHeader, "PutObjectTagging")
-		add(lockModeHeader, "PutObjectRetention")
-		add(lockHoldHeader, "PutObjectLegalHold")
-		if a.call.requestsExpiry() {
-			list = append(list, requiredAction{"DeleteObject", true})
-		}
-		for header := range a.call.header {
-			if header == "X-Amz-Acl" || strings.HasPrefix(header, "X-Amz-Grant-") {
-				grants := a.call.s3ACL && (header != "X-Amz-Acl" || !slices.Contains([]string{"", "private", "bucket-owner-full-control"}, a.call.header.Get(header)))
-				list = append(list, requiredAction{"PutObjectAcl", !grants || a.call.caller() == nil})
-			}
-		}
-	case "DeleteObjectVersion", "PutObjectRetention":
-		if a.requestsBypass() {
-			list = append(list, requiredAction{action: "BypassGovernanceRetention"})
+	return effect.Incidental
+}
+
+// creationEffects returns the effects of a CreateBucket with the settings in its headers.
+func (c *call) creationEffects() (effects []effect.Effect) {
+	add := func(applies bool, action string) {
+		if applies {
+			effects = append(effects, effect.ForAction(action, c.on(resourceRef{bucket: c.bucket}), effect.Required))
 		}
 	}
-	return list
+	locks := strings.EqualFold(c.header.Get("X-Amz-Bucket-Object-Lock-Enabled"), "true")
+	add(true, "CreateBucket")
+	add(cmp.Or(c.header.Get("X-Amz-Acl"), "private") != "private" || c.hasGrantHeaders(), "PutBucketAcl")
+	add(locks, "PutBucketObjectLockConfiguration")
+	add(locks, "PutBucketVersioning")
+	add(c.header.Get("X-Amz-Object-Ownership") != "", "PutBucketOwnershipControls")
+	return effects
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -59,7 +60,7 @@ func (c *call) checkAuthorized(object resourceRef, h http.Header) error {
 	}
 	return cmp.Or(
 		c.authorizedBy.compare(objectField{object, objectGrants}, stored, c.s3ACL),
-		c.authorizedBy.compare(objectField{object, objectTags}, joinHeaderChunks(h, objectTags), false),
+		c.authorizedBy.compare(objectField{object, objectTags}, chunks.Join(h, objectTags), false),
 	)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
+	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/signature"
@@ -110,7 +111,7 @@ func (h *bucketHandler) applyConfiguration(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	return setHeaderChunks(r.Header, containerTags, list.Encode())
+	return chunks.Set(r.Header, containerTags, list.Encode())
 }
 
 func (h *bucketHandler) createdResponse(resp *web.Response) *web.Response {
@@ -155,7 +156,7 @@ func (h *bucketHandler) matchesExisting(wanted *web.Request, have http.Header) b
 	if h.call.header.Get("X-Amz-Bucket-Object-Lock-Enabled") != "" || wanted.Header.Get(ownershipSysmeta) != "" {
 		return false
 	}
-	if list := joinHeaderChunks(wanted.Header, containerTags); list != "" && list != joinHeaderChunks(have, containerTags) {
+	if list := chunks.Join(wanted.Header, containerTags); list != "" && list != chunks.Join(have, containerTags) {
 		return false
 	}
 	if h.call.s3ACL {

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
+	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/lock"
-	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -25,14 +25,14 @@ func (b *bucketConfig) readSetting(name string) (string, error) {
 		return "", err
 	}
 	resp.Discard()
-	return joinHeaderChunks(resp.Header, name), nil
+	return chunks.Join(resp.Header, name), nil
 }
 
 // writeSetting stores a setting of the bucket; "" removes it.
 func (b *bucketConfig) writeSetting(name, text string, status int) (*web.Response, error) {
 	c := b.call
 	r := c.request(http.MethodPost, c.bucket, "")
-	if err := replaceHeaderChunks(r.Header, name, text); err != nil {
+	if err := chunks.Replace(r.Header, name, text); err != nil {
 		return nil, err
 	}
 	if err := c.doDiscard(r); err != nil {
@@ -57,25 +57,6 @@ func (b *bucketConfig) refreshSettings() error {
 	}
 	c.basis = basisOf(c.client, have)
 	return nil
-}
-
-// policyOf returns the cached policy of a bucket, or nil if it has none.
-func (b *bucketConfig) policyOf(bucket string) (*policy.Policy, error) {
-	c := b.call
-	have, err := c.container(bucket)
-	switch {
-	case hasErrorCode(err, s3err.NoSuchBucket):
-		return nil, nil // the operation reports this itself
-	case hasErrorCode(err, s3err.InternalError):
-		return nil, s3err.ServiceUnavailable.WithReason("policy")
-	case err != nil:
-		return nil, err
-	}
-	stored := joinSysmetaChunks(have.Sysmeta, policyKey)
-	if stored == "" {
-		return nil, nil
-	}
-	return c.readPolicy(c.client, stored, bucket), nil
 }
 
 // ownership returns the object ownership setting of a bucket, or "" if it has none.

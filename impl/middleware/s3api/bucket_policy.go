@@ -1,68 +1,19 @@
 package s3api
 
 import (
-	"bytes"
-	"compress/flate"
-	"encoding/base64"
 	"encoding/xml"
-	"io"
 	"net/http"
 	"slices"
-	"strings"
 
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
 
-// A bucket policy is stored verbatim but compressed, because the largest one would not
-// otherwise fit in headers. The IDs of the IAM users and roles that it names follow the compressed
-// stream, separated by spaces (format version 13). Earlier releases ignore them.
-const (
-	policySysmeta = "X-Container-Sysmeta-S3api-Policy"
-	policyKey     = "s3api-policy"
-)
-
-func packPolicy(text []byte, ids ...string) string {
-	var b bytes.Buffer
-	w, _ := flate.NewWriter(&b, flate.BestCompression) // the level is valid
-	_, _ = w.Write(text)                               // in-memory writes cannot fail
-	_ = w.Close()
-	b.WriteString(strings.Join(ids, " "))
-	return base64.StdEncoding.EncodeToString(b.Bytes())
-}
-
-func unpackPolicy(stored string) (text []byte, ids []string, err error) {
-	packed, err := base64.StdEncoding.DecodeString(stored)
-	if err != nil {
-		return nil, nil, err
-	}
-	rest := bytes.NewBuffer(packed) // flate does not read ahead from an io.ByteReader
-	text, err = io.ReadAll(io.LimitReader(flate.NewReader(rest), policy.MaxSize+1))
-	return text, strings.Fields(rest.String()), err
-}
-
-// readPolicy returns the parsed form of a stored policy. A policy that cannot be parsed
-// denies everything, since it is unknown what it was meant to deny.
-func (f *filter) readPolicy(req *web.Request, stored, bucket string) *policy.Policy {
-	rules, err := f.parsed.policies.get(bucket, stored, func() (*policy.Policy, int, error) {
-		text, ids, err := unpackPolicy(stored)
-		if err != nil {
-			return nil, 0, err
-		}
-		rules, err := policy.Parse(text, bucket)
-		if err == nil {
-			rules.Bind(ids)
-		}
-		return rules, len(text), err
-	})
-	if err != nil {
-		req.Meta.Log.Error("cannot parse the bucket policy; denying all requests", "path", req.Path, "bucket", bucket, "err", err)
-		return policy.DenyAll()
-	}
-	return rules
-}
+// policySysmeta holds a bucket policy in the form of [access.PackPolicy].
+const policySysmeta = "X-Container-Sysmeta-S3api-Policy"
 
 // policyHandler serves the bucket policy operations. The authorizer evaluates the policy.
 type policyHandler struct {
@@ -83,7 +34,7 @@ func (h *policyHandler) getBucketPolicy() (*web.Response, error) {
 	if stored == "" {
 		return nil, s3err.NoSuchBucketPolicy.New("BucketName", h.call.bucket)
 	}
-	text, _, err := unpackPolicy(stored)
+	text, _, err := access.UnpackPolicy(stored)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +72,7 @@ func (h *policyHandler) putBucketPolicy() (*web.Response, error) {
 			return nil, err
 		}
 	}
-	return h.config.writeSetting(policySysmeta, packPolicy(text, ids...), http.StatusNoContent)
+	return h.config.writeSetting(policySysmeta, access.PackPolicy(text, ids...), http.StatusNoContent)
 }
 
 func (h *policyHandler) deleteBucketPolicy() (*web.Response, error) {
@@ -142,7 +93,7 @@ func (h *policyHandler) getBucketPolicyStatus() (*web.Response, error) {
 	if err := h.auth.requireBucketAdmin(); err != nil {
 		return nil, err
 	}
-	if h.auth.policy != nil && h.auth.policy.Public() {
+	if h.auth.rules != nil && h.auth.rules.Public() {
 		return xmlResponse(policyStatus{IsPublic: true})
 	}
 	if c.s3ACL {

@@ -10,6 +10,7 @@ import (
 	"net/url"
 
 	"apus/impl/client/info"
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/s3api/payload"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/signature"
@@ -35,11 +36,12 @@ type call struct {
 
 	unsignedAccount string // the account of an unsigned request; "" if signed
 	bucket, key     string
-	source          resourceRef // of a copy; set by checkHeader
-	swiftOwner      bool        // the client owns the account; set by identify
-	reseller        bool        // the client is a reseller administrator; likewise
-	background      bool        // no client is waiting: fail and retry later rather than trust one replica
-	trusted         bool        // grants or a policy allow the operation, so Swift's ACLs are bypassed
+	source          resourceRef      // of a copy; set by checkHeader
+	who             *access.Identity // of a signed request; set by identify
+	swiftOwner      bool             // the client owns the account; set by identify
+	reseller        bool             // the client is a reseller administrator; likewise
+	background      bool             // no client is waiting: fail and retry later rather than trust one replica
+	trusted         bool             // grants or a policy allow the operation, so Swift's ACLs are bypassed
 
 	// subrequests takes the place of the auth filter while trusted is set.
 	subrequests subrequestAuthorizer
@@ -128,7 +130,10 @@ func swiftPath(r *web.Request) swift.Path {
 // identify authenticates the client and resolves its account. It must precede all other
 // sub-requests and lookups. Its own sub-request does not reach storage.
 func (c *call) identify() error {
-	if c.unsignedAccount != "" || c.client.Proof.Account != "" {
+	if c.unsignedAccount != "" || c.who != nil {
+		return nil
+	} else if c.client.Proof.Account != "" { // an earlier filter has authenticated the client
+		c.who = c.resolveIdentity()
 		return nil
 	}
 	r := c.request("TEST", "", "")
@@ -151,12 +156,13 @@ func (c *call) identify() error {
 		}
 	}
 	c.swiftOwner, c.reseller = r.Owner, r.Reseller
+	c.who = c.resolveIdentity()
 	return nil
 }
 
 // ownerReads reports whether the request is a read by the account's owner, to whom no grants apply.
 func (c *call) ownerReads() bool {
-	return isRead(c.client.Method) && c.swiftOwner && !c.s3ACL && c.caller() == nil
+	return isRead(c.client.Method) && c.swiftOwner && !c.s3ACL && !c.isIAM()
 }
 
 // container returns the info of a container, or an error if it does not exist. The settings grant access

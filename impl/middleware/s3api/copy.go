@@ -10,11 +10,12 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/middleware/copy"
+	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/payload"
-	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/tags"
 	"apus/impl/swift"
+	"apus/impl/swift/effect"
 	"apus/impl/web"
 )
 
@@ -123,29 +124,30 @@ func (a *authorizer) forSource() *authorizer {
 	return auth
 }
 
-// authorizeCopiedTags returns an error if a copy with the header h takes tags from its source that the client may not read or set.
-// An IAM user needs an Allow. Others can have their rights from ACLs.
-func (a *authorizer) authorizeCopiedTags(h http.Header) error {
-	c := a.call
-	if c.header.Get(tagDirective) == "REPLACE" || joinHeaderChunks(h, objectTags) == "" {
-		return nil
+// authorizeCopy returns an error unless the client may bring about what only the open source of a copy reveals. h is the header that
+// the copy will have, and inherited that of the source unless the client replaces its metadata. Both are nil for a part.
+func (a *authorizer) authorizeCopy(o *sourceObject, h, inherited http.Header) error {
+	c, tagged := a.call, *a
+	on, sources := c.on(c.policyTarget("PutObject")), web.CopySources(c.on(c.source), o.header)
+	var effects, ofTags []effect.Effect
+	if len(sources) > 1 {
+		effects = append(effects, effect.Effect{Kind: effect.Add, On: on, Need: effect.Incidental, CopyOf: &sources[1]})
 	}
-	tagged := *a
-	tagged.formTags = tags.Decode(joinHeaderChunks(h, objectTags))
-	require := func(rules *policy.Policy, target resourceRef, action string) error {
-		if rules == nil {
-			return nil
+	if inherited.Get("X-Delete-At") != "" {
+		effects = append(effects, effect.Effect{Kind: effect.Hide, On: on, Need: effect.Incidental})
+	}
+	if stored := chunks.Join(h, objectTags); stored != "" && c.header.Get(tagDirective) != "REPLACE" {
+		for _, from := range sources {
+			ofTags = append(ofTags, effect.ForAction("GetObjectTagging", from, effect.Incidental))
 		}
-		d, err := tagged.decide(rules, target, action)
-		if err == nil && d != policy.Allow && c.caller() != nil {
-			return c.denial(&policy.Request{Action: action, Bucket: target.bucket, Key: target.key})
-		}
-		return err
+		tagged.formTags, ofTags = tags.Decode(stored), append(ofTags, effect.ForAction("PutObjectTagging", on, effect.Incidental))
 	}
-	if err := require(a.sourcePolicy, c.source, actionName("GetObjectTagging", c.source.version != "")); err != nil {
-		return err
+	if v := a.decide(effects, noACL); !v.Allowed() {
+		return c.refusal(v)
+	} else if v := tagged.decide(ofTags, noACL); !v.Allowed() {
+		return c.refusal(v)
 	}
-	return require(a.policy, c.policyTarget("PutObject"), "PutObjectTagging")
+	return nil
 }
 
 // sourceError returns the error of a copy whose source cannot be read because of err.
@@ -258,19 +260,18 @@ func (h *objectHandler) copyObject() (*web.Response, error) {
 			"without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}
 	r := c.request(http.MethodPut, c.bucket, c.key)
+	var inherited http.Header
 	if replaced {
 		c.setObjectHeaders(r)
 		r.Header.Set("X-Fresh-Metadata", "true")
 		setDefaultContentType(r)
-	} else if a := h.copier.auth; a.policy != nil && o.header.Get("X-Delete-At") != "" { // the copy inherits it
-		if _, err := a.decide(a.policy, c.policyTarget("PutObject"), "DeleteObject"); err != nil {
-			return nil, err
-		}
+	} else {
+		inherited = o.header
 	}
 	if err := h.tags.setCopyTags(r, o); err != nil {
 		return nil, err
 	}
-	if err := h.copier.auth.authorizeCopiedTags(r.Header); err != nil {
+	if err := h.copier.auth.authorizeCopy(o, r.Header, inherited); err != nil {
 		return nil, err
 	}
 	if err := h.writer.setWriteOptions(r); err != nil {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 
+	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/cors"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
@@ -93,7 +94,7 @@ func (h *corsHandler) cachedRules() (*cors.Rules, error) {
 	if err != nil {
 		return nil, err
 	}
-	return decodeSettingCached(&c.parsed.cors, joinSysmetaChunks(have.Sysmeta, corsKey)), nil
+	return decodeSettingCached(&c.parsed.cors, chunks.JoinSysmeta(have.Sysmeta, corsKey)), nil
 }
 
 // rulesFor returns the bucket's rules or else the default ones for a response to origin. It

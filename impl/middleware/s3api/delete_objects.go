@@ -59,7 +59,7 @@ func (h *deleteHandler) deleteObjects() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if h.auth.policy == nil { // otherwise the policy decides for each key
+	if h.auth.rules == nil { // otherwise the policy decides for each key
 		err = c.doDiscard(c.request("HEAD", c.bucket, ""))
 	}
 	denied := hasErrorCode(err, s3err.AccessDenied)

@@ -111,7 +111,7 @@ func (f *filter) noteSwiftWriters(ctx context.Context, req *web.Request, path sw
 // admitsWriters reports whether other users can store objects in a container: by its write ACL, or through
 // another container from which container sync or legacy versioning copies them.
 func admitsWriters(have *info.ContainerInfo) bool {
-	return grantsWrites(have.WriteACL) || have.SyncKey != "" || hasArchive(have)
+	return grantsWrites(have.WriteACL) || have.SyncKey != "" || have.HasArchive()
 }
 
 func grantsWrites(acl string) bool { return acl != "" && acl != privateACL }

@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"slices"
 
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/iam"
 	"apus/impl/middleware/s3api/grants"
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/swift/effect"
 	"apus/impl/web"
 )
 
@@ -59,17 +60,38 @@ func (u requester) isUser(id string) bool {
 	return u.owner() != "" && (id == u.owner() || slices.Contains(u.proof.Aliases, id))
 }
 
-// principal returns the authenticated user under every name that a bucket policy may use.
-func (u requester) principal() policy.Principal {
-	if u.owner() == "" {
-		return policy.Principal{}
+// caller returns the IAM user or session that has signed the request, or nil.
+func (c *call) caller() *iam.Caller { return iam.CallerOf(c.requester().proof) }
+
+func (c *call) isIAM() bool { return c.caller() != nil }
+
+// identity returns the client as policies know it. It is unidentified until identify has succeeded.
+func (c *call) identity() *access.Identity {
+	switch {
+	case c.who != nil:
+		return c.who
+	case c.unsignedAccount != "":
+		return access.Anyone()
 	}
-	if caller := iam.CallerOf(u.proof); caller != nil {
-		return caller.Principal
+	return &access.Identity{}
+}
+
+// resolveIdentity returns the identity of the user whom an auth filter has authenticated.
+func (c *call) resolveIdentity() *access.Identity {
+	if caller := c.caller(); caller != nil {
+		return caller.Identity()
 	}
-	p := policy.ConfiguredPrincipal(u.owner(), cmp.Or(u.proof.HomeAccount, u.proof.Account))
-	p.Aliases, p.DisplayName = u.proof.Aliases, u.proof.DisplayName
-	return p
+	p := c.client.Proof
+	who := access.ConfiguredUser(c.requester().owner(), cmp.Or(p.HomeAccount, p.Account), p.Aliases, p.DisplayName)
+	if who.Buckets = p.Buckets; !c.isVisitor() {
+		who.Account = p.Account
+	}
+	return who
+}
+
+// on returns a resource of the client's account as the target of an effect.
+func (c *call) on(r resourceRef) effect.Target {
+	return effect.Target{Account: c.account(), Bucket: r.bucket, Key: r.key, Version: r.version}
 }
 
 // storedGrants decodes a stored ACL and replaces the user's aliases in it with the canonical

@@ -13,6 +13,7 @@ import (
 	"apus/impl/object/collector"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -145,7 +146,7 @@ func (d *largeDeletion) prepare() (large bool, err error) {
 // uploadOf returns the multipart upload of which a segment is a part.
 func (d *largeDeletion) uploadOf(p manifestPart) (u multipart.Upload, isPart bool) {
 	u, number, _ := multipart.Parse(multipart.SegmentPath(d.call.account(), p.Path))
-	return u, number > 0 && multipart.IsUploadID(u.ID) // a Swift client's segment can have a similar name
+	return u, number > 0 && objectlock.IsUploadID(u.ID) // a Swift client's segment can have a similar name
 }
 
 func (d *largeDeletion) manifestETag() string { return web.BareETag(d.header.Get("X-Manifest-Etag")) }
@@ -203,7 +204,7 @@ func (d *largeDeletion) release() error {
 // as Swift's s3api does, unless a version has the same manifest, or an archive of legacy versioning may have it.
 func (d *largeDeletion) deleteForeign(etag string) error {
 	bucket, err := d.call.container(d.call.bucket)
-	if err != nil || hasArchive(bucket) {
+	if err != nil || bucket.HasArchive() {
 		return err
 	}
 	if bucket.VersionsContainer() != "" {

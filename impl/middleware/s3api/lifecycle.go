@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"time"
 
+	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/lifecycle"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/tags"
@@ -110,7 +111,7 @@ func (h *lifecycleHandler) addExpirationHeader(resp *web.Response, object http.H
 	if err != nil {
 		return
 	}
-	text := joinSysmetaChunks(have.Sysmeta, registry.RulesKey)
+	text := chunks.JoinSysmeta(have.Sysmeta, registry.RulesKey)
 	created, ok := web.ParseDate(resp.Header.Get("Last-Modified"))
 	if text == "" || !ok || resp.Header.Get("X-Delete-At") != "" {
 		return
@@ -120,7 +121,7 @@ func (h *lifecycleHandler) addExpirationHeader(resp *web.Response, object http.H
 		return
 	}
 	at, id, err := rules.Expires(lifecycle.Object{Key: c.key, Size: ruleSize(object, size), Created: created, Tags: func() (tags.List, error) {
-		return tags.Decode(joinHeaderChunks(object, objectTags)), nil
+		return tags.Decode(chunks.Join(object, objectTags)), nil
 	}})
 	if err == nil && !at.IsZero() {
 		resp.Header.Set("X-Amz-Expiration", fmt.Sprintf(`expiry-date="%s", rule-id="%s"`, web.FormatDate(at), url.QueryEscape(id)))

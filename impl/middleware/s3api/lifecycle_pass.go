@@ -14,6 +14,7 @@ import (
 	"apus/impl/client/metaupdate"
 	"apus/impl/host"
 	"apus/impl/lib/atrest"
+	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/lifecycle"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/signature"
@@ -107,7 +108,7 @@ func (p *lifecyclePass) readRules() error {
 	}
 	resp.Discard()
 	h := resp.Header
-	text := joinHeaderChunks(h, lifecycleSysmeta)
+	text := chunks.Join(h, lifecycleSysmeta)
 	if text == "" {
 		return errNoRules
 	}
@@ -181,7 +182,7 @@ func (p *lifecyclePass) tagsOf(key string, query url.Values) (tags.List, error) 
 	if err != nil {
 		return nil, err
 	}
-	return tags.Decode(joinHeaderChunks(resp.Header, objectTags)), nil
+	return tags.Decode(chunks.Join(resp.Header, objectTags)), nil
 }
 
 // expire rereads an object and deletes it if the rules still apply. The deletion supersedes no write in progress: it depends on
@@ -215,7 +216,7 @@ func (p *lifecyclePass) readIfDue(key string) (h http.Header, byTags bool, err e
 	created, _ := web.ParseDate(h.Get("Last-Modified"))
 	at, _, err := p.rules.Expires(lifecycle.Object{Key: key, Size: ruleSize(h, head.ContentLength), Created: created, Tags: func() (tags.List, error) {
 		byTags = true
-		return tags.Decode(joinHeaderChunks(h, objectTags)), nil
+		return tags.Decode(chunks.Join(h, objectTags)), nil
 	}})
 	if err != nil || at.IsZero() || at.After(p.now) {
 		return nil, false, err
@@ -268,7 +269,7 @@ func (p *lifecyclePass) abortUploads() error {
 	for _, container := range p.uploads.partContainers() {
 		err := p.walk(container, nil, func(row listingRow) error {
 			u, number, ok := multipart.Parse(swift.Path{Account: p.call.account(), Container: container, Object: row.Name})
-			if !ok || number > 0 || !multipart.IsUploadID(u.ID) || !p.rules.UploadExpired(u.Key, rowTime(&row, p.now), p.now) {
+			if !ok || number > 0 || !objectlock.IsUploadID(u.ID) || !p.rules.UploadExpired(u.Key, rowTime(&row, p.now), p.now) {
 				return nil
 			}
 			if aborted, err := p.uploads.abortListed(u); aborted || err != nil {

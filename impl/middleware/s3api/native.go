@@ -20,10 +20,13 @@ const (
 
 // serveNative passes on a Swift API request.
 func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Response {
-	f.guardPolicies(req)
+	req.Gate, req.Review, req.Bar = f.gate.Check, f.reviewNative, f.admitNative
+	if req.Authorize != nil { // set by tempurl
+		req.Decide(req.Authorize)
+	}
 	f.watchManifests(req)
-	if req.Verbatim { // container sync has verified a signature, and no auth filter runs Bar
-		if denial := req.Bar(ctx, req); denial != nil {
+	if req.Verbatim { // container sync has verified a signature, and no auth filter runs the hooks
+		if denial := req.CheckSynced(ctx); denial != nil {
 			return denial
 		}
 	}
@@ -47,9 +50,6 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 // which a copy brings tags. Only the PUT that the copy filter sends shows them, and the hook runs when
 // that PUT has been authorized.
 func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Response {
-	if denial := f.protectLocked(ctx, req); denial != nil {
-		return denial
-	}
 	_, path, _ := req.Swift()
 	if !path.IsObject() {
 		return nil

@@ -23,8 +23,9 @@ import (
 // lock_guard.go). Its multipart upload parts are in a container with an unpredictable name, so
 // that no earlier Swift setting can apply to them.
 const (
-	lockSysmeta = objectlock.BucketHeader
-	lockKey     = objectlock.BucketKey
+	lockSysmeta  = objectlock.BucketHeader
+	lockKey      = objectlock.BucketKey
+	locksSysmeta = "X-Account-Sysmeta-S3api-Locks" // see access.LocksKey
 	// partsSysmeta holds the suffix of that container's name. A multipart object stores it
 	// too, in objectPartsSysmeta.
 	partsSysmeta       = "X-Container-Sysmeta-S3api-Parts"

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/swift"
@@ -20,7 +21,7 @@ import (
 
 // interdependent returns the prefixes of the sysmeta keys of these settings.
 func interdependent() []string {
-	return []string{publicAccessKey, "s3api-ignored-read", "s3api-acl", ownershipKey, policyKey, lockKey, partsKey, "versions-enabled"}
+	return []string{publicAccessKey, "s3api-ignored-read", "s3api-acl", ownershipKey, access.PolicyKey, lockKey, partsKey, "versions-enabled"}
 }
 
 // maxSettingsAttempts bounds the attempts at a change of settings that others keep preceding.

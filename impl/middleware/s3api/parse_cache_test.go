@@ -6,24 +6,6 @@ import (
 	"testing"
 )
 
-func TestParseCacheIsBounded(t *testing.T) {
-	var cache parseCache[int]
-	parses := map[string]int{}
-	get := func(text string) {
-		_, _ = cache.get("b", text, func() (*int, int, error) {
-			parses[text]++
-			return new(int), 20 << 10, nil
-		})
-	}
-	for i := range 1000 {
-		get("hot")
-		get(fmt.Sprint(i))
-	}
-	if held := len(cache.young) + len(cache.old); parses["hot"] != 1 || held*20<<10 > 2*generationBytes {
-		t.Errorf("a setting in use was parsed %d times, and %d are held", parses["hot"], held)
-	}
-}
-
 func TestLargeSettingsAreNotParsedForEachRequest(t *testing.T) {
 	w := newWorld(t, "cors_preflight_allow_origin = *", "bucket")
 	w.ok("PUT", "/bucket/o", "data")

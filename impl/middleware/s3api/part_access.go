@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"apus/impl/client/info"
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/queue/multipart"
 	"apus/impl/swift"
 	"apus/impl/swift/acl"
 	"apus/impl/swift/objectlock"
@@ -20,7 +20,7 @@ import (
 // container. That container only gets a copy of them for Python Swift proxies.
 
 // sloSource is the Source of the slo filter's sub-requests.
-const sloSource = "SLO"
+const sloSource = access.ManifestSource
 
 // partsBucket returns the bucket whose parts a container holds.
 func partsBucket(container string) (bucket string, ok bool) {
@@ -32,8 +32,8 @@ func partsBucket(container string) (bucket string, ok bool) {
 // keep segments of their own in the same container.
 func isPart(path swift.Path) bool {
 	_, inParts := partsBucket(path.Container)
-	_, id := multipart.SplitPartName(path.Object)
-	return inParts && multipart.IsUploadID(id)
+	_, id := objectlock.SplitPartName(path.Object)
+	return inParts && objectlock.IsUploadID(id)
 }
 
 // partsUse is how a request comes to touch a parts container.
@@ -113,12 +113,7 @@ func (f *filter) reviewAccess(ctx context.Context, req *web.Request, authorize w
 
 // keepsVersions reports whether a bucket has object versioning, enabled or suspended, or legacy versioning.
 func keepsVersions(bucket *info.ContainerInfo) bool {
-	return bucket.VersionsContainer() != "" || hasArchive(bucket)
-}
-
-// hasArchive reports whether a bucket has legacy versioning.
-func hasArchive(bucket *info.ContainerInfo) bool {
-	return bucket.Sysmeta["versions-location"] != "" || bucket.Versions != ""
+	return bucket.VersionsContainer() != "" || bucket.HasArchive()
 }
 
 // aclForParts returns the ACL of a bucket that governs a request to its parts container.
@@ -135,7 +130,7 @@ func aclForParts(bucket *info.ContainerInfo, method string, path swift.Path, use
 // requireCurrent denies a read of a part unless it belongs to the current version of its object.
 // The read ACL of a bucket covers neither older versions nor incomplete uploads.
 func (f *filter) requireCurrent(ctx context.Context, req *web.Request, bucket string, part swift.Path) *web.Response {
-	key, id := multipart.SplitPartName(part.Object)
+	key, id := objectlock.SplitPartName(part.Object)
 	r := req.PreAuthorized(http.MethodHead, "", source)
 	r.SetSwift("v1", swift.Path{Account: part.Account, Container: bucket, Object: key})
 	r.SetQuery(url.Values{"multipart-manifest": {"get"}})

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/middleware/filtertest"
-	"apus/impl/queue/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -19,7 +19,7 @@ import (
 func (w *world) partOf(key string) string {
 	w.t.Helper()
 	for _, name := range w.Names("bucket+segments") {
-		if of, id := multipart.SplitPartName(name); of == key && name != key+"/"+id {
+		if of, id := objectlock.SplitPartName(name); of == key && name != key+"/"+id {
 			return "bucket+segments/" + name
 		}
 	}
@@ -149,7 +149,7 @@ func TestSplitPartName(t *testing.T) {
 	for name, want := range map[string][2]string{
 		"k/ID": {"k", "ID"}, "k/ID/1": {"k", "ID"}, "k/ID/1/234": {"k", "ID"}, "a/5/ID/1": {"a/5", "ID"}, "a//ID/1": {"a/", "ID"}, "k": {}, "k/1": {},
 	} {
-		if key, id := multipart.SplitPartName(name); key != want[0] || id != want[1] {
+		if key, id := objectlock.SplitPartName(name); key != want[0] || id != want[1] {
 			t.Errorf("%s: %q %q", name, key, id)
 		}
 	}
@@ -205,10 +205,12 @@ func TestWriterOfABucketCannotQueuePartsOfVersionsForDeletion(t *testing.T) {
 		}
 	}
 	const path = "bucket/large?multipart-manifest=delete&async=true"
-	if w.expectNative(403, "guest", "DELETE", path); queued != 0 {
+	version := "&version-id=" + w.ok("HEAD", "/bucket/large", "").Header.Get("X-Amz-Version-Id")
+	w.expectNative(403, "guest", "DELETE", path+version)
+	if w.expectNative(204, "guest", "DELETE", path); queued != 0 { // it adds a delete marker
 		t.Fatal("the parts were queued for the expirer")
 	}
-	if w.native("tester", "DELETE", "/v1/a/"+path); queued != 1 {
+	if w.native("tester", "DELETE", "/v1/a/"+path+version); queued != 1 {
 		t.Errorf("the owner's request made %d queue updates", queued)
 	}
 }

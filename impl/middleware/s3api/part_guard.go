@@ -197,6 +197,9 @@ func (g *partGuard) copyPart(r *web.Request) (*web.Response, error) {
 		return nil, err
 	}
 	defer o.close()
+	if err := g.copier.auth.authorizeCopy(o, nil, nil); err != nil {
+		return nil, err
+	}
 	if last >= o.size && byteRange != "" {
 		return nil, s3err.Argument("x-amz-copy-source-range", byteRange, "Range specified is not valid for source object of size: %d", o.size)
 	}

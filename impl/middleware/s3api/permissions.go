@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"apus/impl/client/info"
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/s3api/grants"
-	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift/objectlock"
 )
@@ -23,7 +24,7 @@ func (a *authorizer) enforceGrants(op operation) error {
 	c.trusted = true
 	switch {
 	case c.bucket == "": // no grant covers ListBuckets, which is open only to the account's own users
-		c.trusted = c.unsignedAccount == "" && !c.isVisitor() && !c.requester().limited()
+		c.trusted = c.unsignedAccount == "" && !c.isVisitor() && c.identity().Buckets == nil
 		return nil
 	case op.createsBucket && !c.swiftOwner:
 		return s3err.AccessDenied.WithReason("owner") // without revealing whether the bucket exists
@@ -58,7 +59,7 @@ func (a *authorizer) requirePermission(bucket, key string, query url.Values, p p
 	}
 	u, ownerless := c.requester(), c.allowNoOwner && !c.isVisitor()
 	grantee := u.owner()
-	if c.caller() != nil { // as at Amazon, an IAM user has only the grants of groups, even on what it has created
+	if c.isIAM() { // as at Amazon, an IAM user has only the grants of groups, even on what it has created
 		grantee, ownerless = "\x00", false
 	}
 	if p == permOwner && list.OwnedBy(grantee, ownerless) || p != permOwner && list.Allows(grantee, grants.Permission(p), ownerless, u.projects()...) {
@@ -111,24 +112,29 @@ func (a *authorizer) mayBypass(target resourceRef) (bool, error) {
 	if !a.requestsBypass() {
 		return false, nil
 	}
-	if a.policy != nil {
-		if d, err := a.decide(a.policy, target, "BypassGovernanceRetention"); err != nil || d == policy.Allow {
-			return err == nil, err
+	v := a.decideAction("BypassGovernanceRetention", target, func(string) error {
+		switch {
+		case c.s3ACL:
+			return a.requireBucketOwner(c.bucket)
+		case c.swiftOwner:
+			return nil
 		}
+		return errNoACL
+	})
+	if v.Allowed() || v.Outcome == access.NotAllowed && hasErrorCode(v.Err, s3err.AccessDenied) {
+		return v.Allowed(), nil
 	}
-	if !c.s3ACL {
-		err := c.identify()
-		return c.swiftOwner, err
-	}
-	err := a.requireBucketOwner(c.bucket)
-	if hasErrorCode(err, s3err.AccessDenied) {
-		return false, nil
-	}
-	return err == nil, err
+	return false, c.refusal(v)
+}
+
+// namesAccount reports whether text is the ID of the addressed account, as GetCallerIdentity returns it to that account's users.
+func (c *call) namesAccount(text string) bool {
+	who := c.identity()
+	return text == c.account() || who.Account == c.account() && c.requester().proof.HomeAccount == "" && slices.Contains(who.Principal.Accounts, text)
 }
 
 // checkExpectedOwner rejects a request that expects its bucket, or the bucket of its copy
-// source, to have another owner. Without s3_acl, responses name the caller as the owner.
+// source, to have another owner. That is the account, or the user whom responses name as the owner: without s3_acl, the caller.
 func (a *authorizer) checkExpectedOwner() error {
 	c := a.call
 	for _, e := range [...]struct{ header, bucket string }{
@@ -138,8 +144,8 @@ func (a *authorizer) checkExpectedOwner() error {
 		if expected == "" {
 			continue
 		}
-		if err := c.identify(); err != nil {
-			return err
+		if c.namesAccount(expected) {
+			continue
 		}
 		owner, shown := c.requester().owner(), c.requester().displayName()
 		if c.s3ACL && e.bucket != "" {

@@ -10,72 +10,41 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/client/info"
+	"apus/impl/middleware/access"
+	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/lock"
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/tags"
+	"apus/impl/swift/effect"
 )
 
 // conditionContext resolves policy condition keys for one action on one resource.
 type conditionContext struct {
-	call     *call
-	formTags tags.List // of a POST upload
-	target   resourceRef
-	action   string
-	tags     map[string]string // the object's existing tags; nil until loaded
-	// remembersTags is set if the operation may read the target: not for segments, or the keys of DeleteObjects.
-	remembersTags bool
-	unnamed       bool // aws:userid and aws:PrincipalAccount are absent; see forgetAnonymous
-	// A policy can have hundreds of conditions on one body, which is parsed only once.
-	known map[string][]string // values by condition key
-	sent  *tags.List
+	call   *call
+	auth   *authorizer
+	effect effect.Effect
+	action string
+	// A policy can have hundreds of conditions on tags, which are read only once.
+	existing, sent *tags.List
 }
 
-// value returns the values of a condition key.
+func (q *conditionContext) target() resourceRef {
+	return resourceRef{q.effect.On.Bucket, q.effect.On.Key, q.effect.On.Version}
+}
+
+// value returns the values of a condition key in the form in which the operation uses them.
 func (q *conditionContext) value(key string) ([]string, error) {
-	if values, ok := q.known[key]; ok {
-		return values, nil
-	}
-	values, err := q.lookUp(key)
-	if err != nil {
-		return nil, err
-	}
-	if q.known == nil {
-		q.known = map[string][]string{}
-	}
-	q.known[key] = values
-	return values, nil
-}
-
-// forgetAnonymous makes the keys that name an anonymous client absent. It reports whether a policy has used one.
-func (q *conditionContext) forgetAnonymous() (used bool) {
-	for key := range q.known {
-		if policy.NamesAnonymous(key) && q.call.requester().principal().Key == "" {
-			q.known[key], used = nil, true
-		}
-	}
-	q.unnamed = used
-	return used
-}
-
-// lookUp returns the values of a condition key in the form in which the operation uses them.
-func (q *conditionContext) lookUp(key string) ([]string, error) {
-	if tag, ok := strings.CutPrefix(key, policy.ExistingTag); ok {
-		return q.existingTag(tag)
-	}
-	if tag, ok := strings.CutPrefix(key, policy.RequestTag); ok {
-		list, err := q.requestTags()
-		return valuesOf(list, func(t tags.Tag) (string, bool) { return t.Value, t.Key == tag }), err
+	if values, ok, err := access.TagValues(key, q.existingTags, q.requestTags); ok {
+		return values, err
 	}
 	switch key {
-	case "s3:requestobjecttagkeys":
-		list, err := q.requestTags()
-		return valuesOf(list, func(t tags.Tag) (string, bool) { return t.Key, true }), err
 	case "s3:prefix", "s3:delimiter", "s3:max-keys":
 		return q.listingValue(strings.TrimPrefix(key, "s3:")), nil
 	case "s3:versionid":
-		return q.versionIDs()
+		return access.VersionIDs(q.effect.On.Version, q.versionHeader)
 	case "s3:x-amz-server-side-encryption":
 		// Clients ask for encryption only when they create an upload, which the policy has allowed.
 		if q.action == "PutObject" && q.call.query.Has("uploadId") && q.call.encrypts {
@@ -84,6 +53,9 @@ func (q *conditionContext) lookUp(key string) ([]string, error) {
 	case "s3:if-match", "s3:if-none-match":
 		return q.preconditionValue(strings.TrimPrefix(key, "s3:")), nil
 	case "s3:x-amz-copy-source":
+		if from := q.effect.CopyOf; from != nil {
+			return []string{from.Bucket + "/" + from.Key}, nil
+		}
 		return nonEmpty(strings.TrimPrefix(q.call.source.bucket+"/"+q.call.source.key, "/")), nil
 	}
 	if name, ok := strings.CutPrefix(key, "s3:object-lock-"); ok {
@@ -92,12 +64,17 @@ func (q *conditionContext) lookUp(key string) ([]string, error) {
 	if strings.HasPrefix(key, "s3:x-amz-") {
 		return nonEmpty(q.call.header.Get(strings.TrimPrefix(key, "s3:"))), nil // operations ignore an empty one
 	}
-	return q.clientValue(key), nil
+	if values, ok, err := policy.ClientValue(key, q.call.identity().Principal, q.call.client, q.call.clock.Now()); ok {
+		return values, err
+	}
+	return q.call.signatureValue(key), nil
 }
 
 // listingValue returns a parameter of a listing. Other operations ignore such parameters.
 func (q *conditionContext) listingValue(name string) []string {
-	if !strings.HasPrefix(q.action, "ListBucket") || name == "max-keys" && q.action == "ListBucketMultipartUploads" {
+	if q.effect.Listing != nil {
+		return q.effect.Listing[name]
+	} else if !strings.HasPrefix(q.action, "ListBucket") || name == "max-keys" && q.action == "ListBucketMultipartUploads" {
 		return nil
 	}
 	if n, err := strconv.ParseInt(q.call.query.Get(name), 10, 64); name == "max-keys" && err == nil {
@@ -128,78 +105,75 @@ func nonEmpty(value string) []string {
 	return []string{value}
 }
 
-func valuesOf(list tags.List, of func(tags.Tag) (string, bool)) (out []string) {
-	for _, t := range list {
-		if v, ok := of(t); ok {
-			out = append(out, v)
-		}
-	}
-	return out
-}
-
-// clientValue returns the values of keys that describe the client and its connection.
-func (q *conditionContext) clientValue(key string) []string {
-	principal, now := q.call.requester().principal(), q.call.clock.Now()
-	if principal.Key == "" && policy.NamesAnonymous(key) && !q.unnamed {
-		return []string{policy.Anonymous}
-	}
-	if values, ok := policy.ClientValue(key, principal, q.call.client, now); ok {
-		return values
-	}
-	return q.signatureValue(key, now)
-}
-
-func (q *conditionContext) signatureValue(key string, now time.Time) []string {
-	if q.call.unsignedAccount != "" {
+// signatureValue returns the values of the keys that describe the request's signature.
+func (c *call) signatureValue(key string) []string {
+	if c.unsignedAccount != "" {
 		return nil
 	}
 	switch {
-	case key == "s3:signatureversion" && q.call.sig.Version == 4:
+	case key == "s3:signatureversion" && c.sig.Version == 4:
 		return []string{"AWS4-HMAC-SHA256"}
 	case key == "s3:signatureversion":
 		return []string{"AWS"}
-	case key == "s3:signatureage" && !q.call.sig.Time.IsZero():
-		return []string{strconv.FormatInt(now.Sub(q.call.sig.Time).Milliseconds(), 10)}
-	case key == "s3:authtype" && q.call.sig.Presigned:
+	case key == "s3:signatureage" && !c.sig.Time.IsZero():
+		return []string{strconv.FormatInt(c.clock.Now().Sub(c.sig.Time).Milliseconds(), 10)}
+	case key == "s3:authtype" && c.sig.Presigned:
 		return []string{"REST-QUERY-STRING"}
-	case key == "s3:authtype" && q.call.client.Method == http.MethodPost && q.call.client.Header.Get("Authorization") == "":
+	case key == "s3:authtype" && c.client.Method == http.MethodPost && c.client.Header.Get("Authorization") == "":
 		return []string{"POST"}
 	case key == "s3:authtype":
 		return []string{"REST-HEADER"}
+	case key == "s3:x-amz-content-sha256":
+		return nonEmpty(c.header.Get("X-Amz-Content-Sha256"))
 	}
 	return nil
 }
 
-// existingTag returns the current value of an object's tag.
-func (q *conditionContext) existingTag(name string) ([]string, error) {
-	if q.target.key == "" {
+// reader returns a call that may read the target's metadata.
+func (q *conditionContext) reader() *call {
+	own := *q.call
+	own.trusted, own.bucket, own.key = true, q.effect.On.Bucket, q.effect.On.Key
+	return &own
+}
+
+// existingTags returns the current tags of the target.
+func (q *conditionContext) existingTags() (tags.List, error) {
+	c, target := q.call, q.target()
+	if q.existing != nil {
+		return *q.existing, nil
+	} else if target.key == "" {
 		return nil, nil
 	}
-	if q.call.authorizedBy.usedTags.Store(true); q.tags == nil {
-		own := *q.call
-		own.trusted, own.readsTags, own.bucket, own.key = true, true, q.target.bucket, q.target.key
-		query := url.Values{}
-		if q.target.version != "" {
-			query.Set("version-id", q.target.version)
-		}
-		stored := ""
-		if head, err := own.headVersion(q.target.key, withoutSegments(query)); err == nil {
-			stored = joinHeaderChunks(head.Header, objectTags)
-		} else if !hasErrorCode(err, s3err.NoSuchKey) {
-			return nil, err
-		}
-		if err := q.call.authorizedBy.compare(objectField{q.target, objectTags}, stored, q.remembersTags); err != nil {
-			return nil, err
-		}
-		q.tags = map[string]string{}
-		for _, t := range tags.Decode(stored) {
-			q.tags[t.Key] = t.Value
-		}
+	c.authorizedBy.usedTags.Store(true)
+	reader, stored := q.reader(), ""
+	reader.readsTags = true
+	if head, err := reader.headVersion(target.key, withoutSegments(target.versionQuery())); err == nil {
+		stored = chunks.Join(head.Header, objectTags)
+	} else if !hasErrorCode(err, s3err.NoSuchKey) {
+		return nil, err
 	}
-	if value, ok := q.tags[name]; ok {
-		return []string{value}, nil
+	// The operation may read its own key and the source of a copy, but not segments or the keys of DeleteObjects.
+	remember := c.client.Method != http.MethodPost && (target.key == c.key || target == q.auth.copySource)
+	if err := c.authorizedBy.compare(objectField{target, objectTags}, stored, remember); err != nil {
+		return nil, err
 	}
-	return nil, nil
+	q.existing = new(tags.Decode(stored))
+	return *q.existing, nil
+}
+
+// versionHeader returns the header of the response to a HEAD of a version of the target, which need not exist.
+func (q *conditionContext) versionHeader(id string) (http.Header, error) {
+	c := q.reader()
+	r := c.request(http.MethodHead, c.bucket, c.key)
+	r.SetQuery(url.Values{"version-id": {id}, "symlink": {"get"}, "multipart-manifest": {"get"}})
+	r.Header.Set("X-Newest", "true")
+	info.RequireMajority(r)
+	resp := c.next.Serve(c.ctx, r)
+	resp.Discard()
+	if !resp.OK() && resp.Status != http.StatusNotFound && resp.Status != http.StatusBadRequest { // 400 if the bucket has no versioning
+		return nil, s3err.ServiceUnavailable.WithReason("version")
+	}
+	return resp.Header, nil
 }
 
 // requestTags returns the tags that the request would set.
@@ -207,9 +181,9 @@ func (q *conditionContext) requestTags() (tags.List, error) {
 	switch {
 	case q.sent != nil:
 		return *q.sent, nil
-	case q.formTags != nil:
-		return q.formTags, nil
-	case q.call.query.Has("tagging") && q.call.client.Method == http.MethodPut && q.target.key != "":
+	case q.auth.formTags != nil:
+		return q.auth.formTags, nil
+	case q.call.query.Has("tagging") && q.call.client.Method == http.MethodPut && q.effect.On.Key != "":
 		text, err := q.peekDocument(maxTagging)
 		if err != nil {
 			return nil, err

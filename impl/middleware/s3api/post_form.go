@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/form"
 	"apus/impl/middleware/s3api/payload"
 	"apus/impl/middleware/s3api/s3err"
@@ -152,7 +153,7 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 	if err := h.writer.setWriteOptions(r); err != nil {
 		return nil, err
 	}
-	if err := setHeaderChunks(r.Header, objectTags, h.auth.formTags.Encode()); err != nil {
+	if err := chunks.Set(r.Header, objectTags, h.auth.formTags.Encode()); err != nil {
 		return nil, err
 	}
 	r.Body, r.ContentLength = checked.Body, -1

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/grants"
 	"apus/impl/middleware/s3api/s3err"
@@ -19,13 +20,13 @@ import (
 
 // Settings of the public access block.
 const (
-	blockACLs      = "BlockPublicAcls"       // reject new public grants
-	ignoreACLs     = "IgnorePublicAcls"      // ignore existing public grants
-	blockPolicy    = "BlockPublicPolicy"     // reject new public policies
-	restrictPolicy = "RestrictPublicBuckets" // a public policy allows no anonymous access
+	blockACLs      = "BlockPublicAcls"   // reject new public grants
+	ignoreACLs     = "IgnorePublicAcls"  // ignore existing public grants
+	blockPolicy    = "BlockPublicPolicy" // reject new public policies
+	restrictPolicy = access.RestrictPublicBuckets
 
 	publicAccessSysmeta = "X-Container-Sysmeta-S3api-Public-Access-Block"
-	publicAccessKey     = "s3api-public-access-block"
+	publicAccessKey     = access.PublicAccessKey
 	// ignoredSysmeta holds the elements removed from X-Container-Read, so that they can be
 	// restored.
 	ignoredSysmeta = acl.IgnoredReadHeader

@@ -64,8 +64,10 @@ func (c *call) explain(f *s3err.Error) string {
 	cause := c.client.Meta.Explanation()
 	if f.Code == s3err.SignatureDoesNotMatch && c.sig != nil {
 		cause = c.sig.Diagnose(c.client)
+	} else if cause == f.Message {
+		cause = ""
 	} else if f.Code == s3err.AccessDenied && c.unsignedAccount != "" {
-		cause = "The request is not signed, and " + cmp.Or(cause, "no bucket policy or ACL allows it to everyone") + "."
+		cause = cmp.Or(cause, "The request is not signed, and no bucket policy or ACL allows it to everyone.")
 	} else if f.Reason == "forbidden" || f.Reason == "grants" {
 		cause = cmp.Or(cause, "No bucket policy or ACL gives this user access.")
 	}

@@ -11,6 +11,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/middleware"
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/iam"
 	"apus/impl/middleware/keymaster"
 	storagepolicy "apus/impl/policy"
@@ -37,7 +38,9 @@ type filter struct {
 	encrypts bool
 	// activeSecretID returns the ID of the root secret with which it does so.
 	activeSecretID func() string
-	// parsed caches the policies and rules of buckets.
+	// gate decides about requests of the Swift API, and about the targets of links.
+	gate *access.Gate
+	// parsed caches the rules of buckets.
 	parsed *parsedSettings
 	// largeDeletes bounds the memory of concurrent DeleteObjects requests.
 	largeDeletes admission
@@ -71,7 +74,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	return func(next web.Handler) web.Handler {
 		one := f
 		one.next = &listingRewriter{next}
-		env.Info.Provide(iam.BucketPolicies(one.storedPolicy))
+		one.gate = &access.Gate{Next: one.next, Clock: one.clock, AllUsers: s.policiesInSwift}
 		if env.WrapServer != nil {
 			env.WrapServer(one.claim)
 		}
@@ -92,7 +95,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		return c.serveQueryProtocol()
 	}
 	h := newHandlers(c)
-	req.Veto, req.Review = h.auth.denyOutOfScope, h.auth.review
+	req.Gate, req.Review = h.auth.gate, h.auth.review
 	resp, err := h.dispatch()
 	if errors.Is(err, errNotS3) {
 		return f.serveNative(ctx, req)

@@ -27,6 +27,7 @@ type settings struct {
 	allowMultipart    bool
 	immutableParts    bool // each UploadPart request writes a new object
 	s3ACL             bool // S3 grants are stored and enforced
+	policiesInSwift   bool // bucket policies are evaluated for all users of the Swift API
 	allowNoOwner      bool
 	checkOwner        bool
 	logSubrequests    bool // each sub-request gets a line in the access log
@@ -59,6 +60,7 @@ func readSettings(opts *config.Section) *settings {
 		allowMultipart:    opts.Bool("allow_multipart_uploads", true),
 		immutableParts:    opts.Bool("immutable_parts", false),
 		s3ACL:             opts.Bool("s3_acl", false),
+		policiesInSwift:   opts.Bool("policies_in_swift_api", false),
 		allowNoOwner:      opts.Bool("allow_no_owner", false),
 		checkOwner:        opts.Bool("check_bucket_owner", false),
 		logSubrequests:    opts.Bool("force_swift_request_proxy_log", false),

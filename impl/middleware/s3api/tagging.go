@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strconv"
 
+	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/tags"
 	"apus/impl/swift/objectlock"
@@ -50,7 +51,7 @@ func (h *taggingHandler) getTagging() (*web.Response, error) {
 		return nil, err
 	}
 	resp.Discard()
-	list := tags.Decode(joinHeaderChunks(resp.Header, name))
+	list := tags.Decode(chunks.Join(resp.Header, name))
 	if len(list) == 0 && c.key == "" {
 		return nil, s3err.NoSuchTagSet.New("BucketName", c.bucket)
 	}
@@ -85,7 +86,7 @@ func (h *taggingHandler) setTags(list tags.List, status int) (*web.Response, err
 	if h.call.key == "" {
 		return h.config.writeSetting(containerTags, list.Encode(), status)
 	}
-	version, err := h.metadata.update(objectTags, func(post, _ http.Header) error { return setHeaderChunks(post, objectTags, list.Encode()) })
+	version, err := h.metadata.update(objectTags, func(post, _ http.Header) error { return chunks.Set(post, objectTags, list.Encode()) })
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +107,7 @@ func (h *taggingHandler) setObjectTags(r *web.Request) error {
 	if err != nil {
 		return err
 	}
-	return setHeaderChunks(r.Header, objectTags, list.Encode())
+	return chunks.Set(r.Header, objectTags, list.Encode())
 }
 
 // setCopyTags gives a copy the tags of its source, unless the client replaces them.
@@ -118,18 +119,18 @@ func (h *taggingHandler) setCopyTags(r *web.Request, o *sourceObject) error {
 		if err != nil {
 			return err
 		}
-		return replaceHeaderChunks(r.Header, objectTags, list.Encode())
+		return chunks.Replace(r.Header, objectTags, list.Encode())
 	case v != "" && v != "COPY":
 		return s3err.Argument("x-amz-tagging-directive", v, "Unknown tagging directive.")
 	case c.header.Get(tagHeader) != "":
 		return s3err.InvalidRequest.WithMessage("x-amz-tagging needs x-amz-tagging-directive: REPLACE when an object is copied.")
 	}
-	return setHeaderChunks(r.Header, objectTags, joinHeaderChunks(o.header, objectTags))
+	return chunks.Set(r.Header, objectTags, chunks.Join(o.header, objectTags))
 }
 
 // addTagCount adds x-amz-tagging-count to a response.
 func addTagCount(h http.Header) {
-	if n := len(tags.Decode(joinHeaderChunks(h, objectTags))); n > 0 {
+	if n := len(tags.Decode(chunks.Join(h, objectTags))); n > 0 {
 		h.Set("X-Amz-Tagging-Count", strconv.Itoa(n))
 	}
 }

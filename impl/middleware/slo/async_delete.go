@@ -21,7 +21,7 @@ func (f *filter) deleteAsync(ctx context.Context, req *web.Request) *web.Respons
 		return web.HTML(http.StatusPreconditionFailed, "Invalid UTF8 or contains NULL")
 	}
 	_, path, _ := req.Swift()
-	list, failure := f.loadForDelete(ctx, req, "/"+path.Container+"/"+path.Object, true)
+	r, list, failure := f.loadRemoval(ctx, req)
 	if failure != nil {
 		resp := web.Escaped(failure.status, failure.reason)
 		if failure.status == http.StatusUnauthorized {
@@ -36,7 +36,7 @@ func (f *filter) deleteAsync(ctx context.Context, req *web.Request) *web.Respons
 	if len(objects) == 0 {
 		return f.next.Serve(ctx, req)
 	}
-	if denial := f.authorizeDelete(ctx, req, path, container, objects); denial != nil {
+	if denial := f.authorizeRemoval(ctx, r, list, true); denial != nil {
 		return denial
 	}
 	if hasWriteCondition(req) {
@@ -58,9 +58,6 @@ func asyncDeleteTargets(list []segment) (container string, objects []string, pro
 	containers := map[string]bool{}
 	sub := false
 	for i := range list {
-		if list[i].data != nil {
-			continue
-		}
 		var object string
 		container, object, _ = strings.Cut(strings.TrimPrefix(list[i].name, "/"), "/")
 		containers[container] = true
@@ -79,31 +76,6 @@ func asyncDeleteTargets(list []segment) (container string, objects []string, pro
 		return "", nil, "No segments may be large objects."
 	}
 	return container, objects, ""
-}
-
-// authorizeDelete returns a denial unless the client may delete the manifest and every segment.
-// The expirer does not authorize its deletions, and the decision can depend on an object's name.
-func (f *filter) authorizeDelete(ctx context.Context, req *web.Request, manifest swift.Path, container string, objects []string) *web.Response {
-	if req.Authorize == nil {
-		return nil
-	}
-	version, _, _ := req.Swift()
-	authorize := func(container string, objects ...string) *web.Response {
-		acl := info.Container(ctx, f.next, req, manifest.Account, container).WriteACL
-		for _, object := range objects {
-			authReq := *req
-			authReq.SetSwift(version, swift.Path{Account: manifest.Account, Container: container, Object: object})
-			authReq.ACL = acl
-			if denial := req.Authorize(ctx, &authReq); denial != nil {
-				return denial
-			}
-		}
-		return nil
-	}
-	if denial := authorize(manifest.Container, manifest.Object); denial != nil {
-		return denial
-	}
-	return authorize(container, objects...)
 }
 
 // enqueue writes the objects into the expirer's queue.

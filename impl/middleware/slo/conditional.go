@@ -28,12 +28,7 @@ func hasWriteCondition(req *web.Request) bool {
 // deleteManifestFirst queues the segments and deletes the manifest ahead of them. If that
 // fails it returns the error response, and nothing else is deleted.
 func (d *deletion) deleteManifestFirst() *web.Response {
-	d.expand(d.queue[0])
-	d.queue = d.queue[1:]
 	v := d.queue[len(d.queue)-1]
-	if v.failure != nil {
-		return nil // the report will include the failure
-	}
 	req := subrequest(d.req, http.MethodDelete, d.base+v.name, "MultipartDELETE")
 	if d.versionID != nil {
 		req.RawQuery = url.Values{"version-id": d.versionID}.Encode()

@@ -34,11 +34,8 @@ func (f *filter) delete(ctx context.Context, req *web.Request) *web.Response {
 	case !isValidPath(req.Path):
 		step = d.rejectStep(http.StatusPreconditionFailed, "Invalid UTF8 or contains NULL")
 	default:
-		d.start()
-		if hasWriteCondition(req) {
-			if refused := d.deleteManifestFirst(); refused != nil {
-				return refused
-			}
+		if refused := d.start(); refused != nil {
+			return refused
 		}
 	}
 	return &web.Response{
@@ -54,7 +51,8 @@ type deletion struct {
 	req    *web.Request
 	format string
 
-	base      string // "/v1/account"
+	removal   *removal // nil if the manifest cannot be read
+	base      string   // "/v1/account"
 	versionID []string
 	queue     []deleteItem
 	queued    map[string]bool // the names of the segments
@@ -70,12 +68,22 @@ type deleteItem struct {
 	failure  *deleteFailure // set if it cannot be deleted
 }
 
-func (d *deletion) start() {
+// start queues the manifest and its segments. It returns a response if the client may not delete them all, or if its condition fails.
+func (d *deletion) start() *web.Response {
 	version, path, _ := d.req.Swift()
-	d.base = "/" + version + "/" + path.Account
-	d.queued = map[string]bool{}
-	d.versionID = d.req.Query()["version-id"]
-	d.queue = []deleteItem{{name: "/" + path.Container + "/" + path.Object, manifest: true, outer: true}}
+	d.base, d.queued, d.versionID = "/"+version+"/"+path.Account, map[string]bool{}, d.req.Query()["version-id"]
+	var list []segment
+	outer := deleteItem{name: "/" + path.Container + "/" + path.Object, outer: true}
+	if d.removal, list, outer.failure = d.filter.loadRemoval(d.ctx, d.req); outer.failure == nil {
+		if denial := d.filter.authorizeRemoval(d.ctx, d.removal, list, false); denial != nil {
+			return denial
+		}
+	}
+	d.enqueueAll(list, outer)
+	if outer.failure == nil && hasWriteCondition(d.req) {
+		return d.deleteManifestFirst()
+	}
+	return nil
 }
 
 // rejectStep returns the only step of a rejected deletion, which reports the error.
@@ -116,20 +124,25 @@ func (d *deletion) step() []byte {
 	return nil
 }
 
-// expand queues the segments of a manifest, followed by the manifest itself.
+// expand reads a nested manifest, and queues it.
 func (d *deletion) expand(v deleteItem) {
-	list, failure := d.filter.loadForDelete(d.ctx, d.req, v.name, v.outer)
-	// If a nested manifest has been replaced, its segments may be those of the current version.
-	if _, etag := sizeAndETag(list); failure == nil && !v.outer && d.versionID != nil && etag != v.etag {
+	list, _, failure := d.filter.loadForDelete(d.ctx, d.req, v.name, false)
+	// If it has been replaced, its segments may be those of the current version.
+	if _, etag := sizeAndETag(list); failure == nil && d.versionID != nil && etag != v.etag {
 		list, failure = nil, &deleteFailure{http.StatusConflict, "Nested SLO manifest has been replaced"}
 	}
+	v.manifest, v.failure = false, failure
+	d.enqueueAll(list, v)
+}
+
+// enqueueAll queues the segments of a manifest, followed by the manifest itself.
+func (d *deletion) enqueueAll(list []segment, manifest deleteItem) {
 	for i := range list {
 		if list[i].data == nil {
 			d.enqueue(deleteItem{name: list[i].name, manifest: list[i].nested, etag: list[i].hash})
 		}
 	}
-	v.manifest, v.failure = false, failure
-	d.queue = append(d.queue, v)
+	d.queue = append(d.queue, manifest)
 }
 
 // enqueue queues a segment. If the manifests repeat one, a second DELETE could remove an object that a client has
@@ -150,7 +163,7 @@ type deleteFailure struct {
 
 // loadForDelete reads the manifest at name, a path relative to the account. If it is the outer manifest,
 // the client's version ID and conditional headers apply to this read; if a condition fails, nothing is deleted.
-func (f *filter) loadForDelete(ctx context.Context, client *web.Request, name string, outer bool) ([]segment, *deleteFailure) {
+func (f *filter) loadForDelete(ctx context.Context, client *web.Request, name string, outer bool) ([]segment, http.Header, *deleteFailure) {
 	v, path, _ := client.Swift()
 	req := subrequest(client, http.MethodGet, "/"+v+"/"+path.Account+name, "MultipartDELETE")
 	query := url.Values{"multipart-manifest": {"get"}}
@@ -168,30 +181,44 @@ func (f *filter) loadForDelete(ctx context.Context, client *web.Request, name st
 	switch {
 	case resp.OK() && !isLarge(resp):
 		resp.Abandon() // the body may be large
-		return nil, &deleteFailure{http.StatusBadRequest, "Not an SLO manifest"}
+		return nil, nil, &deleteFailure{http.StatusBadRequest, "Not an SLO manifest"}
 	case resp.OK():
 		text, err := resp.ReadAll(maxStoredManifest)
 		if err == nil {
 			var list []segment
 			if list, err = decodeManifest(text); err == nil {
-				return list, nil
+				return list, resp.Header, nil
 			}
 		}
-		return nil, &deleteFailure{http.StatusInternalServerError, "Unable to load SLO manifest"}
+		return nil, nil, &deleteFailure{http.StatusInternalServerError, "Unable to load SLO manifest"}
 	}
 	resp.Discard()
 	switch resp.Status {
 	case http.StatusNotFound:
-		return nil, &deleteFailure{resp.Status, "SLO manifest not found"}
+		return nil, nil, &deleteFailure{resp.Status, "SLO manifest not found"}
 	case http.StatusUnauthorized:
-		return nil, &deleteFailure{resp.Status, heartbeat.StatusLine(resp.Status)}
+		return nil, nil, &deleteFailure{resp.Status, heartbeat.StatusLine(resp.Status)}
 	case http.StatusNotModified:
-		return nil, &deleteFailure{http.StatusPreconditionFailed, unreadableManifest}
+		return nil, nil, &deleteFailure{http.StatusPreconditionFailed, unreadableManifest}
 	}
 	if resp.Status/100 == 4 { // Swift has the same text, but the status 500
-		return nil, &deleteFailure{resp.Status, unreadableManifest}
+		return nil, nil, &deleteFailure{resp.Status, unreadableManifest}
 	}
-	return nil, &deleteFailure{http.StatusInternalServerError, unreadableManifest}
+	return nil, nil, &deleteFailure{http.StatusInternalServerError, unreadableManifest}
+}
+
+// loadRemoval reads the manifest that the client has named, and returns the segments to delete with it.
+func (f *filter) loadRemoval(ctx context.Context, req *web.Request) (*removal, []segment, *deleteFailure) {
+	_, path, _ := req.Swift()
+	list, header, failure := f.loadForDelete(ctx, req, "/"+path.Container+"/"+path.Object, true)
+	if failure != nil {
+		return nil, nil, failure
+	}
+	r, failure := f.newRemoval(ctx, req, header)
+	if failure != nil {
+		return nil, nil, failure
+	}
+	return r, r.toDelete(list), nil
 }
 
 // remove deletes one object and returns the status.
@@ -205,6 +232,8 @@ func (d *deletion) remove(v deleteItem) int {
 	req := subrequest(d.req, http.MethodDelete, d.base+v.name, "MultipartDELETE")
 	if v.outer && d.versionID != nil {
 		req.RawQuery = url.Values{"version-id": d.versionID}.Encode()
+	} else if d.removal.owns(v.name) {
+		req.Declared = d.removal.effects
 	}
 	resp := d.filter.next.Serve(d.ctx, req)
 	resp.Discard()

@@ -18,6 +18,7 @@ import (
 	"apus/impl/middleware/heartbeat"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -190,7 +191,7 @@ const partConcurrency = 8
 // isPart reports whether a segment is named like a part of an S3 multipart upload.
 func isPart(name string) bool {
 	u, number, _ := multipart.Parse(multipart.SegmentPath("", name))
-	return number > 0 && multipart.IsUploadID(u.ID)
+	return number > 0 && objectlock.IsUploadID(u.ID)
 }
 
 // headAll sends concurrent HEADs for objects. They pass through this filter, so that nested

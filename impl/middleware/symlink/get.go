@@ -105,6 +105,7 @@ func (w *walk) finish(resp *web.Response, etag string) *web.Response {
 	}
 	if w.location != "" {
 		resp.Header.Set("Content-Location", w.location)
+		resp.Header.Set(swift.BackendLinkTarget, w.location)
 	}
 	return resp
 }
@@ -124,10 +125,13 @@ func (w *walk) conflict(text string) *web.Response {
 func (w *walk) request(link link) *web.Request {
 	path := swift.Unquote(w.location)
 	var sub *web.Request
-	if link.reserved {
-		sub = w.origin.PreAuthorized(w.origin.Method, path, source)
-	} else {
+	switch {
+	case !link.reserved:
 		sub = w.origin.Sub(w.origin.Method, path, source)
+	case strings.Contains(path, "/"+objectlock.VersionsOf("")):
+		sub = w.origin.Permitted(w.origin.Method, path, source)
+	default: // the container of another filter, whose objects belong to no key
+		sub = w.origin.PreAuthorized(w.origin.Method, path, source)
 	}
 	sub.RawQuery = w.origin.RawQuery
 	sub.Header = w.origin.Header.Clone()

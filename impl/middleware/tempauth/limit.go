@@ -1,13 +1,12 @@
 package tempauth
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
-	"apus/impl/swift"
+	"apus/impl/swift/effect"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
@@ -105,29 +104,8 @@ func (l limit) allows(req *web.Request) bool {
 	case path.IsContainer() && changesAccess(req):
 		return false
 	}
-	return l.coversReferences(path.Account, req.Header)
-}
-
-// coversReferences reports whether the containers that a write refers to are within the limit.
-// Stored references are followed with other rights: those of the versioning filter, of a TempURL
-// or of an S3 grant. The slo filter checks the segments of a manifest with sub-requests.
-func (l limit) coversReferences(account string, h http.Header) bool {
-	for _, ref := range [...]struct{ path, account string }{
-		{"X-Symlink-Target", "X-Symlink-Target-Account"},
-		{"X-Object-Sysmeta-Symlink-Target", "X-Object-Sysmeta-Symlink-Target-Account"},
-		{path: "X-Object-Manifest"},
-		{path: "X-Versions-Location"},
-		{path: "X-History-Location"},
-		{path: "X-Container-Sysmeta-Versions-Location"},
-	} {
-		for _, target := range h[ref.path] {
-			container, _, _ := strings.Cut(strings.TrimPrefix(swift.Unquote(target), "/"), "/")
-			if target != "" && !l.covers(cmp.Or(swift.Unquote(h.Get(ref.account)), account), container) {
-				return false
-			}
-		}
-	}
-	return true
+	// What a write refers to is followed with other rights: those of the versioning filter, of a TempURL or of an S3 grant.
+	return !slices.ContainsFunc(req.Effects(), func(e effect.Effect) bool { return !l.covers(e.On.Account, e.On.Bucket) })
 }
 
 // changesAccess reports whether a container write changes who else has access. CreateBucket may

@@ -196,7 +196,8 @@ func TestLimitInSwiftAPI(t *testing.T) {
 		}
 		app.swift(409, "GET", "/mine/slo", "")
 		require.Contains(t, app.swift(400, "PUT", "/mine/n?multipart-manifest=put", `[{"path":"mine2/o"}]`).Body, "403")
-		require.Contains(t, app.swift(200, "DELETE", "/mine/slo?multipart-manifest=delete", "").Body, "403")
+		app.swift(403, "DELETE", "/mine/slo?multipart-manifest=delete", "")
+		owner.swift(200, "GET", "/mine/slo", "")
 		require.Contains(t, app.swift(200, "POST", "?bulk-delete", "mine/o\nmine2/o", "Content-Type", "text/plain").Body, "Number Deleted: 1")
 		owner.swift(200, "GET", "/mine2/o", "")
 

@@ -31,6 +31,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/middleware"
+	"apus/impl/middleware/access"
 	"apus/impl/swift"
 	"apus/impl/swift/acl"
 	"apus/impl/web"
@@ -83,7 +84,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	s.users = readUsers(opts, s.prefixes[0])
 	for _, u := range s.users {
-		u.allGroups = s.groupsOf(u)
+		u.allGroups, u.identity = s.groupsOf(u), s.newIdentity(u)
 	}
 	s.beforeIAM = slices.Contains(env.After, "iam")
 	env.Info.Provide(middleware.ConfiguredUsers(s))
@@ -154,7 +155,7 @@ func (f *filter) setUser(req *web.Request, groups string) {
 	}
 	req.Meta.Mu.Unlock()
 	req.Meta.Log.Debug("authenticated", "user", name)
-	req.Decide(f.authorize)
+	req.DecideFor(f.identityOf(name), f.authorize)
 	req.CleanACL = acl.Clean
 	req.Reseller = contains(list, ".reseller_admin")
 }
@@ -176,14 +177,31 @@ func (f *filter) serveSigned(ctx context.Context, req *web.Request) *web.Respons
 		return f.next.Serve(ctx, req)
 	}
 	if account := swift.Unquote(u.storageAccount()); p.Account != account { // write only once: sub-requests share p and may run concurrently
-		p.Account, p.User, p.Buckets = account, u.id(), bucketsOf(u.groups)
-		if f.userByAccessKey(u.name) == u {
-			p.Aliases = []string{u.name}
-		}
+		p.Account, p.User, p.Buckets, p.Aliases = account, u.id(), u.identity.Buckets, u.identity.Principal.Aliases
 	}
 	req.ResolveAccount()
 	f.setUser(req, u.allGroups)
 	return f.serveUser(ctx, req)
+}
+
+// newIdentity returns a configured user as bucket policies know it.
+func (s *settings) newIdentity(u *user) *access.Identity {
+	var aliases []string
+	if s.userByAccessKey(u.name) == u {
+		aliases = []string{u.name}
+	}
+	who := access.ConfiguredUser(u.id(), swift.Unquote(u.storageAccount()), aliases, "")
+	who.Buckets = bucketsOf(u.groups)
+	return who
+}
+
+// identityOf returns the identity of "account:user". A token outlives the removal of its user from the configuration.
+func (s *settings) identityOf(name string) *access.Identity {
+	if u := s.users[name]; u != nil {
+		return u.identity
+	}
+	account, _, _ := strings.Cut(name, ":")
+	return access.ConfiguredUser(name, s.prefixes[0]+account, nil, "")
 }
 
 // userByAccessKey returns the user with an S3 access key, or nil.
@@ -200,7 +218,11 @@ func (f *filter) anonymous(req *web.Request) {
 	prefix, managed := f.accountPrefix(account)
 	switch {
 	case account != "" && managed && prefix != "", f.prefixes[0] == "" && req.Authorize == nil:
-		req.Decide(f.authorize)
+		if groups, _ := currentUser(req); groups == "" {
+			req.DecideFor(access.Anyone(), f.authorize)
+		} else { // a sub-request without the token of its request
+			req.Decide(f.authorize)
+		}
 		req.CleanACL = acl.Clean
 	default:
 		f.denyUnlessDecided(req)

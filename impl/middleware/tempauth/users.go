@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"apus/impl/config"
+	"apus/impl/middleware/access"
 	"apus/impl/swift"
 )
 
@@ -17,6 +18,7 @@ type user struct {
 	groups        []string
 	url           string
 	allGroups     string // see settings.groupsOf
+	identity      *access.Identity
 }
 
 // id returns "account:user".

@@ -90,7 +90,7 @@ func (a *audit) findCandidates(ctx context.Context, container swift.Path) error 
 			return err
 		}
 		u, number, _ := multipart.Parse(swift.Path{Account: container.Account, Container: container.Container, Object: row.Name})
-		if number == 0 || seen[u] || !multipart.IsUploadID(u.ID) {
+		if number == 0 || seen[u] || !objectlock.IsUploadID(u.ID) {
 			continue
 		}
 		seen[u] = true
@@ -155,7 +155,7 @@ func (a *audit) readManifests(ctx context.Context, container swift.Path) error {
 // segmentsOf returns the segments of a listed object. The row of a manifest has no slo_etag if old
 // releases of Swift or container sync wrote it, so only empty objects and parts are skipped.
 func (a *audit) segmentsOf(ctx context.Context, p swift.Path, row multipart.Row) ([]swift.Path, error) {
-	if u, number, _ := multipart.Parse(p); !row.MayBeManifest() && (row.Bytes == 0 || number > 0 && multipart.IsUploadID(u.ID)) {
+	if u, number, _ := multipart.Parse(p); !row.MayBeManifest() && (row.Bytes == 0 || number > 0 && objectlock.IsUploadID(u.ID)) {
 		return nil, nil
 	}
 	h, exists, err := a.Head(ctx, p) // for a static symlink whose target has changed, it describes the link

@@ -165,25 +165,3 @@ func NewID(now time.Time) string {
 	}
 	return base64.URLEncoding.EncodeToString(id)
 }
-
-// IsUploadID reports whether id has the form that Swift and apus generate, a UUID in base64url. The
-// segments of Swift clients can otherwise be named like parts.
-func IsUploadID(id string) bool {
-	text, err := base64.URLEncoding.DecodeString(id)
-	return err == nil && uuid.Validate(string(text)) == nil
-}
-
-// SplitPartName splits the name of an upload marker or a part: the key, the upload id,
-// and any number of decimal elements. Both results are empty for other names.
-func SplitPartName(name string) (key, uploadID string) {
-	for {
-		i := strings.LastIndexByte(name, '/')
-		if i < 0 {
-			return "", ""
-		}
-		if last := name[i+1:]; last == "" || strings.Trim(last, "0123456789") != "" {
-			return name[:i], last
-		}
-		name = name[:i]
-	}
-}

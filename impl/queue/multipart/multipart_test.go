@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 )
 
 func TestParse(t *testing.T) {
@@ -62,7 +63,7 @@ func TestUploadIDsSortByTime(t *testing.T) {
 	for range 2000 {
 		at = at.Add(10 * time.Microsecond << rnd.IntN(36))
 		id := NewID(at)
-		require.True(t, IsUploadID(id), id)
+		require.True(t, objectlock.IsUploadID(id), id)
 		require.Greater(t, id, last)
 		last = id
 	}

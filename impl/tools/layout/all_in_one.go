@@ -45,7 +45,7 @@ func (a AllInOne) Configure(l *Cluster) {
 	l.Filters = map[string][]string{
 		"iam": {AnyIssuer},
 		"slo": {NoSegmentRateLimit, "max_manifest_segments = 10000", "max_manifest_size = 16777216"}, "dlo": {NoSegmentRateLimit},
-		"s3api": {"max_upload_part_num = 10000", "immutable_parts = true", "round_up_last_modified = false", "default_checksum = true"},
+		"s3api": {"max_upload_part_num = 10000", "immutable_parts = true", "round_up_last_modified = false", "default_checksum = true", "policies_in_swift_api = true"},
 	}
 	// Amazon allows 2 KB of metadata in any shape. The Authorization header lists every name.
 	l.Swift = []string{"[swift-constraints]", "max_meta_name_length = 2048", "max_meta_value_length = 2048", "max_meta_count = 1024", "max_header_size = 16384"}

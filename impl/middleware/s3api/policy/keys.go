@@ -13,7 +13,7 @@ var ErrUnknown = errors.New("the value of the condition key is unknown")
 var keys = set(
 	"aws:CurrentTime aws:EpochTime aws:PrincipalAccount aws:PrincipalArn aws:Referer aws:SecureTransport aws:SourceIp aws:UserAgent "+
 		"aws:TokenIssueTime aws:userid aws:username iam:PolicyARN sts:ExternalId sts:RoleSessionName",
-	"s3:authType s3:delimiter s3:if-match s3:if-none-match s3:max-keys s3:prefix s3:signatureAge s3:signatureversion s3:VersionId "+
+	"s3:authType s3:delimiter s3:if-match s3:if-none-match s3:max-keys s3:prefix s3:signatureAge s3:signatureversion s3:TlsVersion s3:VersionId "+
 		"s3:object-lock-legal-hold s3:object-lock-mode s3:object-lock-remaining-retention-days s3:object-lock-retain-until-date "+
 		"s3:x-amz-acl s3:x-amz-content-sha256 s3:x-amz-copy-source s3:x-amz-grant-full-control s3:x-amz-grant-read "+
 		"s3:x-amz-grant-read-acp s3:x-amz-grant-write s3:x-amz-grant-write-acp s3:x-amz-metadata-directive "+

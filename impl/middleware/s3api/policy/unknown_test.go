@@ -33,7 +33,7 @@ func unknownReferer(key string) ([]string, error) {
 }
 
 func TestUnknownConditionValue(t *testing.T) {
-	for _, key := range []string{"aws:Referer", "aws:PrincipalOrgID", "aws:PrincipalTag/team", "s3:TlsVersion", "jwt:groups", "login.example.com/a:sub"} {
+	for _, key := range []string{"aws:Referer", "aws:PrincipalOrgID", "aws:PrincipalTag/team", "s3:ResourceAccount", "jwt:groups", "login.example.com/a:sub"} {
 		for _, operator := range []string{
 			"StringEquals", "StringNotEquals", "StringLikeIfExists", "StringNotLikeIfExists", "Bool", "BoolIfExists", "Null",
 			"ForAllValues:StringEquals", "ForAllValues:StringNotEquals", "ForAnyValue:StringEquals", "ForAnyValue:StringNotEquals",

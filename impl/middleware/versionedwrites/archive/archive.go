@@ -3,7 +3,7 @@
 //
 // All sub-requests are pre-authorized, so a client that may write to a container needs neither
 // read access to it nor any access to the container of old versions. Callers must therefore
-// check the client's write access first, with AuthorizeWrite.
+// check the client's write access first, or the proxy refuses the writes as outside the request's permit.
 package archive
 
 import (
@@ -16,6 +16,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/host"
 	"apus/impl/swift"
+	"apus/impl/swift/effect"
 	"apus/impl/web"
 )
 
@@ -41,9 +42,13 @@ type Mover struct {
 // steps back slightly. Two versions with the same timestamp would collide.
 func (m *Mover) Now() swift.Timestamp { return m.stamps.Next(m.Clock.Now()) }
 
-// Request returns a pre-authorized sub-request.
+// Request returns a pre-authorized sub-request. A write must be inside the permit of req.
 func (m *Mover) Request(req *web.Request, method, version string, p swift.Path) *web.Request {
-	sub := req.PreAuthorized(method, "", m.Source)
+	derive := req.PreAuthorized
+	if effect.Writes(method) {
+		derive = req.Permitted
+	}
+	sub := derive(method, "", m.Source)
 	sub.SetSwift(version, p)
 	if m.Reserved {
 		sub.Header.Set(swift.BackendAllowReservedNames, "true")
@@ -59,7 +64,7 @@ func (m *Mover) AuthorizeWrite(ctx context.Context, req *web.Request) *web.Respo
 	_, p, _ := req.Swift()
 	authReq := *req
 	authReq.ACL = info.Container(ctx, m.Next, req, p.Account, p.Container).WriteACL
-	return authReq.Authorize(ctx, &authReq)
+	return authReq.CheckAccess(ctx)
 }
 
 // Open reads an object as it is stored, with a majority read and without following symlinks.

@@ -8,6 +8,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/swift"
+	"apus/impl/swift/effect"
 	"apus/impl/web"
 )
 
@@ -99,5 +100,5 @@ func (k *versionIterator) authorizeOnce(ctx context.Context) *web.Response {
 		return nil
 	}
 	k.authChecked = true
-	return k.mover.AuthorizeWrite(ctx, k.req)
+	return k.authorize(ctx, effect.Read, effect.Hide)
 }

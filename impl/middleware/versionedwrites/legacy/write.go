@@ -9,6 +9,7 @@ import (
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/effect"
 	"apus/impl/web"
 )
 
@@ -29,10 +30,20 @@ func (w *write) archivePath(name string) swift.Path {
 	return swift.Path{Account: w.path.Account, Container: w.archive, Object: name}
 }
 
+// authorize returns a denial unless the client may make its write, with the given effects on the object's archived versions.
+func (w *write) authorize(ctx context.Context, inArchive ...effect.Kind) *web.Response {
+	req := *w.req
+	req.Declared = req.Effects()
+	for _, kind := range inArchive {
+		req.Declared = append(req.Declared, effect.Effect{Kind: kind, On: effect.KeysWith(w.archivePath(prefix(w.path.Object))), Need: effect.Incidental})
+	}
+	return w.mover.AuthorizeWrite(ctx, &req)
+}
+
 // archiveCurrent copies the current version, if any, to the archive. It returns an error
 // response if the client's request must not proceed.
 func (w *write) archiveCurrent(ctx context.Context) *web.Response {
-	if denial := w.mover.AuthorizeWrite(ctx, w.req); denial != nil {
+	if denial := w.authorize(ctx, effect.Add); denial != nil {
 		return denial
 	}
 	current := w.mover.Open(ctx, w.req, w.version, w.path)
@@ -156,7 +167,7 @@ func (w *write) checkArchivePolicy(ctx context.Context) *web.Response {
 	if have.Status == http.StatusNotFound || have.OK() && w.policies.IsStrong(have.PolicyIndex) {
 		return nil
 	}
-	if denial := w.mover.AuthorizeWrite(ctx, w.req); denial != nil {
+	if denial := w.authorize(ctx, effect.Read, effect.Hide); denial != nil {
 		return denial
 	}
 	if !have.OK() {

@@ -18,9 +18,6 @@ import (
 // archiveCurrent archives the current object if it is a plain one, and returns the state that
 // it found. It returns an error response if the client's request must not proceed.
 func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.Response) {
-	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
-		return currentState{}, denial
-	}
 	for range maxRepairs {
 		cur, errResp := o.archiveOnce(ctx)
 		if errResp != nil || !cur.plain {

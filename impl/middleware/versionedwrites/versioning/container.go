@@ -27,6 +27,8 @@ func (f *filter) serveContainer(ctx context.Context, client *web.Request, versio
 		return f.applySetting(ctx, &req, path)
 	case req.Method == http.MethodDelete:
 		return f.deleteContainer(ctx, &req, path)
+	case req.Method == http.MethodGet && req.Query().Has("versions"):
+		declareVersionListing(&req)
 	}
 	resp := f.next.Serve(ctx, &req)
 	showEnabled(resp.Header)
@@ -178,11 +180,8 @@ func (f *filter) createVersionsContainer(
 // before any pre-authorized sub-request, so that an unauthorized client can neither learn nor
 // change anything.
 func authorizeContainerWrite(ctx context.Context, req *web.Request) *web.Response {
-	if req.Authorize == nil {
-		return nil
-	}
 	authReq := *req
-	return authReq.Authorize(ctx, &authReq)
+	return authReq.CheckAccess(ctx)
 }
 
 func (f *filter) applySetting(ctx context.Context, req *web.Request, path swift.Path) *web.Response {

@@ -326,9 +326,6 @@ func (o *objectRequest) hasHadLock(ctx context.Context, id swift.Timestamp) (boo
 
 // deleteNull deletes the null version or null delete marker for S3.
 func (o *objectRequest) deleteNull(ctx context.Context) *web.Response {
-	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
-		return denial
-	}
 	ctx = context.WithoutCancel(ctx)
 	cur, errResp := o.loadCurrent(ctx)
 	if errResp != nil {

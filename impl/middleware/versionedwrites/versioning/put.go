@@ -323,9 +323,6 @@ func (o *objectRequest) prepareMarker(ctx context.Context, null bool) (currentSt
 	if !null {
 		return o.archiveCurrent(ctx)
 	}
-	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
-		return currentState{}, denial
-	}
 	return o.loadCurrent(ctx)
 }
 

@@ -69,7 +69,10 @@ func (o *objectRequest) inPolicy(bucket *info.ContainerInfo, policy int) *strong
 
 func (o *objectRequest) records() *record.Store {
 	return &record.Store{Proxy: o.next, Clock: o.mover.Clock, NewRequest: func(method string, p swift.Path) *web.Request {
-		return o.mover.Request(o.req, method, "v1", p)
+		req := o.req.PreAuthorized(method, "", source) // a read may finish the last write
+		req.SetSwift("v1", p)
+		req.Header.Set(swift.BackendAllowReservedNames, "true")
+		return req
 	}}
 }
 
@@ -81,9 +84,6 @@ func (s *strongRequest) serve(ctx context.Context, id string, at swift.Timestamp
 		return errResp
 	case id != "" && id != nullVersion && at.IsZero() && method != http.MethodGet && method != http.MethodHead:
 		// No version has the ID 0, and an operation would take it for the current object.
-		if denial := s.mover.AuthorizeWrite(ctx, s.req); denial != nil {
-			return denial
-		}
 		return versionNotFound()
 	case rewrites(s.req):
 		return s.rewrite(ctx, op)
@@ -174,6 +174,9 @@ func (s *strongRequest) decide(ctx context.Context, op decision.Op) (decision.Ou
 
 // commit commits an operation, and returns its outcome or an error response. verify may be nil.
 func (s *strongRequest) commit(ctx context.Context, op decision.Op, verify func(context.Context) error) (decision.Outcome, *web.Response) {
+	if denial := s.req.CheckPermit(); denial != nil { // nothing refuses the steps that follow the commit
+		return decision.Outcome{}, denial
+	}
 	ctx = context.WithoutCancel(ctx)
 	defer s.keys.Acquire(ctx, s.path.String())()
 	defer s.dropCopies()

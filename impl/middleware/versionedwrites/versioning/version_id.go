@@ -19,11 +19,6 @@ import (
 // a response instead if the request cannot be for such a version.
 func (o *objectRequest) parseVersionID(ctx context.Context, id string) (swift.Timestamp, *web.Response) {
 	at, err := swift.ParseTimestamp(id)
-	if id != "" && o.req.Method == http.MethodPut && !rewrites(o.req) { // the errors below would reveal the container's settings
-		if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
-			return at, denial
-		}
-	}
 	switch {
 	case id == "":
 	case o.req.Method == http.MethodPost:
@@ -132,9 +127,6 @@ func (o *objectRequest) deleteForS3(ctx context.Context, at swift.Timestamp, id 
 // versioned. S3 reports a 404 as success, so the version must be known not to exist: the cached settings may
 // be stale, or a failed request may have enabled versioning on a replica that was not read.
 func (o *objectRequest) deleteInUnversioned(ctx context.Context, id string) *web.Response {
-	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
-		return denial
-	}
 	at, err := swift.ParseTimestamp(id)
 	hidden, ok := hiddenContainer(o.path.Container)
 	if err != nil || !ok {
@@ -197,9 +189,6 @@ func (o *objectRequest) deleteVersion(ctx context.Context, at swift.Timestamp, i
 func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled bool) *web.Response {
 	if errResp := requireEmptyBody(o.req); errResp != nil {
 		return errResp
-	}
-	if denial := o.mover.AuthorizeWrite(ctx, o.req); denial != nil {
-		return denial
 	}
 	head := o.head(ctx, at)
 	if head.Status == http.StatusNotFound {

@@ -142,6 +142,9 @@ func (f *filter) postVersion(ctx context.Context, client *web.Request, version s
 	if !f.policies.HasStrong() || client.Header[swift.BackendAllowReservedNames] == nil {
 		return f.next.Serve(ctx, client)
 	}
+	if denial := info.AuthorizeWrite(ctx, f.next, client); denial != nil {
+		return denial
+	}
 	bucket := info.Container(ctx, f.next, client, key.Account, key.Container)
 	switch s, errResp := f.newRequest(client, version, key, bucket).strong(ctx, bucket); {
 	case errResp != nil:
@@ -177,6 +180,9 @@ func (f *filter) serveKey(ctx context.Context, client *web.Request, version stri
 		return f.serveUnversioned(ctx, client, version, path)
 	}
 	o := f.newRequest(client, version, path, bucket)
+	if denial := o.authorize(ctx, id); denial != nil {
+		return denial
+	}
 	at, errResp := o.parseVersionID(ctx, id)
 	if errResp != nil {
 		return errResp
@@ -213,7 +219,7 @@ func (o *objectRequest) serveCurrent(ctx context.Context, client *web.Request, b
 	case req.Method == http.MethodPost:
 		return o.post(ctx)
 	case o.s3():
-		return o.addVersionHeaders(o.readCurrent(ctx, o.repairLink))
+		return o.addVersionHeaders(o.readCurrent(ctx, func(ctx context.Context) *web.Response { return o.forRepair().repairLink(ctx) }))
 	}
 	return o.addVersionHeaders(o.next.Serve(ctx, req))
 }

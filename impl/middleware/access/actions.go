@@ -1,0 +1,57 @@
+package access
+
+import "apus/impl/swift/effect"
+
+// actionsOf returns the S3 actions to which an effect amounts in a bucket. The second may be empty.
+func actionsOf(e effect.Effect, bucket Bucket) [2]string {
+	byID := e.On.Version != ""
+	if e.Action != "" {
+		return [2]string{ActionName(e.Action, byID)}
+	}
+	switch e.Kind {
+	case effect.Read, effect.Refer:
+		return [2]string{ActionName("GetObject", byID)}
+	case effect.List:
+		if e.On.Bucket == "" {
+			return [2]string{"ListAllMyBuckets"}
+		}
+		return [2]string{"ListBucket"}
+	case effect.Add:
+		return [2]string{"PutObject"}
+	case effect.Hide:
+		return [2]string{"DeleteObject"}
+	case effect.Alter:
+		if bucket.Versioned { // a version is immutable for those who cannot delete it
+			return [2]string{"PutObject", "DeleteObjectVersion"}
+		}
+		return [2]string{"PutObject"}
+	case effect.Destroy:
+		return [2]string{destruction(e.On, bucket)}
+	}
+	return [2]string{"PutBucketPolicy"} // an unknown effect may give others access, as a policy does
+}
+
+// destruction returns the action that removes a target for good.
+func destruction(on effect.Target, bucket Bucket) string {
+	switch {
+	case on.Key == "":
+		return "DeleteBucket"
+	case on.Part:
+		return ActionName("DeleteObject", bucket.Versioned || bucket.Archived)
+	}
+	return ActionName("DeleteObject", bucket.Versioned || on.Version != "")
+}
+
+// ActionName returns the name of an action on the current object or, with byID, on a version. Some actions have only one name.
+func ActionName(action string, byID bool) string {
+	if !byID {
+		return action
+	}
+	switch action {
+	case "GetObject", "GetObjectAcl", "GetObjectAttributes", "GetObjectTagging", "PutObjectAcl", "PutObjectTagging":
+		return action[:len("GetObject")] + "Version" + action[len("GetObject"):]
+	case "DeleteObject", "DeleteObjectTagging":
+		return "DeleteObjectVersion" + action[len("DeleteObject"):]
+	}
+	return action
+}

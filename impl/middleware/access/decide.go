@@ -1,0 +1,232 @@
+// Package access decides whether the sender of a request may bring about its effects (package effect). [Decide] is the only
+// place that combines identity policies, session policies, bucket policies, ACLs and Object Lock, for both APIs. It is pure,
+// and asks for the [Facts] that it needs.
+//
+// s3api calls Decide for each operation. A [Gate] calls it for all other requests and sub-requests, whenever the
+// proxy or a filter calls web.Grant.Authorize. docs/concepts/access.md describes the rules.
+package access
+
+import (
+	"cmp"
+	"sync/atomic"
+
+	"apus/impl/middleware/s3api/policy"
+	"apus/impl/swift/effect"
+	"apus/impl/swift/objectlock"
+)
+
+// Facts is the state on which a decision depends. An error means that a fact is unavailable, and refuses the request.
+type Facts interface {
+	// Bucket returns the settings of a target's bucket, which are zero if it does not exist.
+	Bucket(on effect.Target) (Bucket, error)
+	// Conditions returns the source of the condition keys of one action. See [policy.Request.Value].
+	Conditions(e effect.Effect, action string) func(key string) ([]string, error)
+	// ACL returns the refusal of the ACLs or the auth filter, or else whether they know the sender as the owner.
+	// unallowed is the first action that no policy has allowed, if there is one.
+	ACL(unallowed string) (owner bool, refusal error)
+	// Locked reports whether Object Lock closes a bucket, or any bucket of an account, to this request's changes.
+	Locked(on effect.Target) (bool, error)
+	// Steps returns the counter that bounds the work of several decisions together, or nil.
+	Steps() *atomic.Int64
+}
+
+// Bucket holds the settings of a bucket that affect access.
+type Bucket struct {
+	Policy *policy.Policy // nil if it has none
+	// RestrictsPublic confines a public policy to the users of the bucket's account.
+	RestrictsPublic bool
+	// Versioned is set once versioning has been enabled, and Archived while the bucket has legacy versioning.
+	Versioned, Archived bool
+}
+
+// Decide returns whether a sender may bring about all of a request's effects.
+//
+// A Deny of any action refuses the request. If the policies allow all actions, ACLs do not matter. Otherwise the ACLs
+// decide about the whole request. Object Lock comes last, so that it reveals nothing to strangers.
+func Decide(who *Identity, effects []effect.Effect, facts Facts) Verdict {
+	d := decision{who, facts}
+	var v Verdict
+	if who.Class == Unidentified {
+		v = d.withoutPolicies(effects)
+	} else {
+		v = d.byPolicies(effects)
+	}
+	if v.Allowed() {
+		v = d.unlessLocked(effects, v)
+	}
+	v.who = who
+	return v
+}
+
+type decision struct {
+	who   *Identity
+	facts Facts
+}
+
+// withoutPolicies decides about an Unidentified sender.
+func (d decision) withoutPolicies(effects []effect.Effect) Verdict {
+	switch owner, refusal := d.facts.ACL(""); {
+	case refusal != nil:
+		return Verdict{Outcome: NotAllowed, Err: refusal, On: effects[0].On}
+	case owner:
+		return Verdict{Outcome: ByACL}
+	}
+	for _, e := range effects {
+		if e.Need != effect.Required {
+			continue // a link is decided when it is followed
+		}
+		switch bucket, err := d.facts.Bucket(e.On); {
+		case err != nil:
+			return Verdict{Outcome: Undecided, Err: err}
+		case bucket.denies():
+			return Verdict{Outcome: Closed, On: e.On}
+		}
+	}
+	return Verdict{Outcome: ByACL}
+}
+
+func (b Bucket) denies() bool { return b.Policy != nil && b.Policy.Denies() }
+
+// byPolicies decides about a sender whom policies can name.
+func (d decision) byPolicies(effects []effect.Effect) Verdict {
+	v := Verdict{Outcome: ByPolicy}
+	for _, e := range effects {
+		switch one := d.judge(e); one.Outcome {
+		case ByPolicy:
+		case ByACL:
+			v.Outcome = min(v.Outcome, ByACL)
+		case NotAllowed, NeedsOwner:
+			if one.Outcome < v.Outcome {
+				v = one
+			}
+		default:
+			return one
+		}
+	}
+	if v.Allowed() {
+		return v
+	}
+	switch owner, refusal := d.facts.ACL(v.Action); {
+	case refusal != nil:
+		v.Err = refusal
+	case owner || v.Outcome == NotAllowed || d.who.Class != IAM: // Swift's account ACLs let other users change most settings
+		return Verdict{Outcome: ByACL}
+	}
+	return v
+}
+
+// judge applies the policies to one effect.
+func (d decision) judge(e effect.Effect) Verdict {
+	if !d.who.MayUse(e.On) {
+		return Verdict{Outcome: OffLimits, On: e.On}
+	}
+	bucket, err := d.facts.Bucket(e.On)
+	switch {
+	case err != nil:
+		return Verdict{Outcome: Undecided, Err: err}
+	case bucket.Policy != nil && managesPolicy(e.Action) && d.isRoot(e.On):
+		return Verdict{Outcome: ByACL}
+	case bucket.denies() && hasNoName(e.On) && !d.isOwner():
+		return Verdict{Outcome: Closed, On: e.On}
+	}
+	v := Verdict{Outcome: ByPolicy}
+	for _, action := range actionsOf(e, bucket) {
+		if action == "" {
+			continue
+		}
+		result, cause, err := d.evaluate(e, bucket, action)
+		switch {
+		case err != nil:
+			return Verdict{Outcome: Undecided, Err: err}
+		case result == policy.Deny:
+			return Verdict{Outcome: Denied, Action: action, On: e.On, Cause: cause}
+		case e.Kind == effect.Unknown:
+			v = Verdict{Outcome: NeedsOwner, On: e.On}
+		case result != policy.Allow && d.needsAllow(e) && v.Allowed():
+			v = Verdict{Outcome: NotAllowed, Action: action, On: e.On}
+		}
+	}
+	return v
+}
+
+func (d decision) needsAllow(e effect.Effect) bool {
+	return e.Need == effect.Required || e.Need == effect.Incidental && d.who.Class == IAM
+}
+
+func managesPolicy(action string) bool {
+	return action == "GetBucketPolicy" || action == "PutBucketPolicy" || action == "DeleteBucketPolicy"
+}
+
+// isRoot reports whether the sender is one whom a bucket's policy must not keep from repairing it.
+func (d decision) isRoot(on effect.Target) bool {
+	if d.who.Class == IAM {
+		return d.who.Root && d.who.Account == on.Account
+	}
+	return d.isOwner()
+}
+
+func (d decision) isOwner() bool {
+	owner, refusal := d.facts.ACL("")
+	return owner && refusal == nil
+}
+
+// hasNoName reports whether a target is a Swift client's own object in a bucket's parts container, which no resource of its policy matches.
+func hasNoName(on effect.Target) bool {
+	_, role := objectlock.BucketOf(on.Bucket)
+	return role == objectlock.Parts
+}
+
+// evaluate returns what the sender's and the bucket's policies say about an action, and the cause of a Deny.
+func (d decision) evaluate(e effect.Effect, bucket Bucket, action string) (_ policy.Decision, cause string, err error) {
+	who := d.who
+	if bucket.Policy == nil && who.Rights == nil {
+		return policy.NoDecision, "", nil
+	}
+	values := conditionValues{source: d.facts.Conditions(e, action), anonymous: who.Class == Anonymous}
+	r := &policy.Request{
+		Action: action, Bucket: cmp.Or(e.On.Bucket, "*"), Key: e.On.Key, Prefix: e.On.Prefix,
+		Principal: who.Principal, Value: values.get, Steps: d.facts.Steps(),
+	}
+	rules := bucket.Policy.For(who.Rights)
+	result, err := rules.Decide(r)
+	if err == nil && result != policy.Deny && values.forgetAnonymous() { // stored policies may exclude unsigned requests by the absence of these keys
+		var without policy.Decision
+		if without, err = rules.Decide(r); without != policy.Allow {
+			result = without
+		}
+	}
+	if result == policy.Allow && who.Account != e.On.Account && !d.admitsVisitor(bucket) {
+		result = policy.NoDecision
+	}
+	return result, r.Reason, err
+}
+
+// admitsVisitor reports whether an Allow counts for a sender from outside the bucket's account.
+func (d decision) admitsVisitor(bucket Bucket) bool {
+	return d.who.Class != IAM && !(bucket.RestrictsPublic && bucket.Policy.Public())
+}
+
+// unlessLocked returns v unless the request would change a bucket with Object Lock in a way that does not respect it.
+func (d decision) unlessLocked(effects []effect.Effect, v Verdict) Verdict {
+	for _, e := range effects {
+		if !mayDefeatLock(e) {
+			continue
+		}
+		switch locked, err := d.facts.Locked(e.On); {
+		case err != nil:
+			return Verdict{Outcome: Undecided, Err: err}
+		case locked:
+			return Verdict{Outcome: Locked, On: e.On}
+		}
+	}
+	return v
+}
+
+// mayDefeatLock reports whether an effect can store an object without the default retention, suspend versioning or delete data.
+func mayDefeatLock(e effect.Effect) bool {
+	switch e.Kind {
+	case effect.Add, effect.Hide, effect.Alter, effect.Destroy:
+		return true
+	}
+	return e.Action == "PutBucketVersioning"
+}

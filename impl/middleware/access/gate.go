@@ -1,0 +1,92 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"apus/impl/host"
+	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/swift/effect"
+	"apus/impl/web"
+)
+
+// Gate applies [Decide] to the requests of the Swift API, and to the sub-requests with which an S3 operation follows links.
+type Gate struct {
+	// Next serves the lookups of facts.
+	Next  web.Handler
+	Clock host.Clock
+	// AllUsers has policies evaluated for configured users and anonymous clients too. They are otherwise Unidentified.
+	AllUsers bool
+	Settings Settings
+}
+
+// Check is a [web.Gate] for the Swift API.
+func (g *Gate) Check(ctx context.Context, req *web.Request, sender any, authorize web.Authorizer) *web.Response {
+	known, _ := sender.(Sender)
+	return g.CheckEffects(ctx, req, Attempt{Sender: known, Effects: req.Effects()}, authorize)
+}
+
+// Attempt is what a Gate decides about.
+type Attempt struct {
+	Sender  Sender // nil if it is unidentified
+	Effects []effect.Effect
+	// Signature returns the values of the condition keys that describe an S3 request's signature. It is nil in the Swift API.
+	Signature func(key string) []string
+}
+
+// CheckEffects returns the response that refuses an attempt, or nil. authorize is the decision of the ACLs.
+// It always runs, because auth filters also validate headers in it and set web.Grant.Owner.
+func (g *Gate) CheckEffects(ctx context.Context, req *web.Request, a Attempt, authorize web.Authorizer) *web.Response {
+	denial := authorize(ctx, req)
+	failed := denial != nil && denial.Status != http.StatusUnauthorized && denial.Status != http.StatusForbidden
+	if failed || req.Method == http.MethodOptions {
+		return denial
+	}
+	facts := &lookUp{Gate: g, ctx: ctx, req: req, signature: a.Signature, refused: denial != nil}
+	v := facts.decide(a)
+	if !v.Allowed() {
+		req.Meta.Explain(v.Explain())
+	} else if req.CopyOf != nil {
+		facts.dropCopiedGrants(a.Effects[0].On)
+	}
+	if denial != nil {
+		if !v.Allowed() && v.Outcome != Undecided {
+			return denial // a 401 asks for credentials, and reveals nothing about the policy
+		}
+		denial.Discard()
+	}
+	return v.response()
+}
+
+// dropCopiedGrants makes a copy private, as in S3, unless the sender may set its ACL. In Swift, a copy has the S3 grants of its source.
+func (l *lookUp) dropCopiedGrants(on effect.Target) {
+	const grants, legacyGrants = "X-Object-Sysmeta-S3api-Acl", "X-Object-Sysmeta-Swift3-Acl"
+	if h := l.req.Header; h[grants] != nil || h[legacyGrants] != nil {
+		if l.who.Class != Unidentified && !Decide(l.who, []effect.Effect{effect.ForAction("PutObjectAcl", on, effect.Incidental)}, l).Allowed() {
+			delete(h, grants)
+			delete(h, legacyGrants)
+		}
+	}
+}
+
+// Allows reports whether the policies alone allow effects.
+func (g *Gate) Allows(ctx context.Context, req *web.Request, who *Identity, effects []effect.Effect) bool {
+	facts := &lookUp{Gate: g, ctx: ctx, req: req, refused: true}
+	return facts.decide(Attempt{Sender: who, Effects: effects}).Allowed()
+}
+
+// response returns the refusal of a request of the Swift API, or nil.
+func (v Verdict) response() *web.Response {
+	switch v.Outcome {
+	case ByACL, ByPolicy:
+		return nil
+	case Closed, Locked: // the ACLs have admitted the client
+		return web.Plain(http.StatusForbidden, "%s", v.Explain())
+	case Undecided:
+		if e, ok := errors.AsType[*s3err.Error](v.Err); !ok || e.Status != http.StatusForbidden {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+	}
+	return web.NewResponse(http.StatusForbidden)
+}

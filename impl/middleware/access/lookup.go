@@ -1,0 +1,188 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"apus/impl/client/info"
+	"apus/impl/middleware/s3api/chunks"
+	"apus/impl/middleware/s3api/policy"
+	"apus/impl/middleware/s3api/tags"
+	"apus/impl/swift"
+	"apus/impl/swift/effect"
+	"apus/impl/swift/objectlock"
+	"apus/impl/web"
+)
+
+// source identifies sub-requests in logs.
+const source = "ACCESS"
+
+var (
+	errRefused     = errors.New("the auth filter has refused the request")
+	errUnavailable = errors.New("too few replicas have responded")
+)
+
+// lookUp loads the facts for one decision of a Gate.
+type lookUp struct {
+	*Gate
+	ctx       context.Context
+	req       *web.Request
+	who       *Identity
+	signature func(key string) []string // see Attempt
+	refused   bool                      // by the auth filter
+}
+
+var _ Facts = (*lookUp)(nil)
+
+func (l *lookUp) decide(a Attempt) Verdict {
+	l.who = &Identity{}
+	if own, ok := a.Sender.(*Identity); a.Sender != nil && (l.AllUsers || ok && own.Class == IAM) {
+		var err error
+		if l.who, err = a.Sender.IdentityIn(l.ctx, l.req, a.Effects[0].On.Account); err != nil {
+			return Verdict{Outcome: Undecided, Err: err}
+		}
+	}
+	if e := a.Effects[0]; e.Kind == effect.Read && e.On.Part && l.req.Method == http.MethodGet && l.req.Source == ManifestSource {
+		if l.who.Class != Unidentified && l.req.Meta.Permit.Covers(e.On, false) {
+			return Verdict{Outcome: ByPolicy} // the parts of an object are its data
+		}
+		a.Effects = []effect.Effect{{Kind: effect.Read, On: e.On.Current()}} // the manifest's author could read any version
+	}
+	return Decide(l.who, a.Effects, l)
+}
+
+// ManifestSource is the Source of the sub-requests with which the slo filter reads the segments of a manifest.
+const ManifestSource = "SLO"
+
+// ACL implements [Facts].
+func (l *lookUp) ACL(string) (owner bool, refusal error) {
+	if l.refused {
+		return false, errRefused
+	}
+	return l.req.Owner, nil
+}
+
+// Steps implements [Facts]. A download can have so many segments that each needs its own bound.
+func (l *lookUp) Steps() *atomic.Int64 { return nil }
+
+// Bucket implements [Facts]. Whatever a policy grants rests on a majority of the replicas. Without a policy, Swift's users keep
+// the availability that they have in Swift.
+func (l *lookUp) Bucket(on effect.Target) (Bucket, error) {
+	if on.Bucket == "" {
+		return Bucket{}, nil
+	}
+	name, _ := objectlock.BucketOf(on.Bucket)
+	have := info.Container(l.ctx, l.Next, l.req, on.Account, name)
+	if l.who.Class == IAM || l.who.Class != Unidentified && have.Sysmeta[PolicyKey] != "" {
+		have = info.ConfirmedContainer(l.ctx, l.Next, l.req, on.Account, name)
+	}
+	if have.Status >= http.StatusInternalServerError && !l.ownerReads() {
+		return Bucket{}, errUnavailable
+	}
+	return l.Settings.Of(name, have, l.req.Meta.Log), nil
+}
+
+// ownerReads reports whether the request is a read by an owner who could also remove the policy.
+func (l *lookUp) ownerReads() bool {
+	return l.who.Class == Configured && l.req.Owner && !l.refused && !effect.Writes(l.req.Method)
+}
+
+// Conditions implements [Facts].
+func (l *lookUp) Conditions(e effect.Effect, action string) func(key string) ([]string, error) {
+	existing := sync.OnceValues(func() (tags.List, error) { return l.existingTags(e) })
+	requested := func() (tags.List, error) { return tags.Decode(chunks.Join(l.req.Header, objectlock.TagsPrefix)), nil }
+	return func(key string) ([]string, error) {
+		if values, ok, err := policy.ClientValue(key, l.who.Principal, l.req, l.Clock.Now()); ok {
+			return values, err
+		} else if values, ok, err := TagValues(key, existing, requested); ok {
+			return values, err
+		}
+		switch key {
+		case "s3:prefix", "s3:delimiter", "s3:max-keys":
+			return e.Listing[strings.TrimPrefix(key, "s3:")], nil
+		case "s3:versionid":
+			return l.versionIDs(e.On, action)
+		case "s3:x-amz-copy-source":
+			if e.CopyOf != nil {
+				return []string{e.CopyOf.Bucket + "/" + e.CopyOf.Key}, nil
+			}
+		case "s3:if-none-match":
+			if e.Kind == effect.Add && l.req.Method == http.MethodPut && l.req.Header.Get("If-None-Match") == "*" {
+				return []string{"*"}, nil
+			}
+		}
+		if l.signature != nil {
+			return l.signature(key), nil
+		}
+		return nil, nil
+	}
+}
+
+// isOneObject reports whether a target is one that has tags and a version ID.
+func isOneObject(on effect.Target) bool { return !on.Prefix && on.Version != effect.AnyVersion }
+
+func (l *lookUp) existingTags(e effect.Effect) (tags.List, error) {
+	if !isOneObject(e.On) {
+		return nil, policy.ErrUnknown
+	} else if e.On.Key == "" {
+		return nil, nil
+	}
+	h, err := l.head(e.On, url.Values{}, false)
+	if err != nil {
+		return nil, err
+	}
+	stored := chunks.Join(h, objectlock.TagsPrefix)
+	if e.Kind == effect.Read {
+		l.req.Meta.Permit.Expect(e.On, func(found http.Header) bool {
+			return found.Get("X-Object-Sysmeta-Symlink-Target") != "" || chunks.Join(found, objectlock.TagsPrefix) == stored
+		})
+	}
+	return tags.Decode(stored), nil
+}
+
+func (l *lookUp) versionIDs(on effect.Target, action string) ([]string, error) {
+	switch {
+	case !strings.Contains(action, "ObjectVersion"):
+		return nil, nil
+	case on.Version == "", !isOneObject(on): // the request has not named the version that it changes
+		return nil, policy.ErrUnknown
+	}
+	return VersionIDs(on.Version, func(id string) (http.Header, error) {
+		return l.head(on.AtVersion(id), url.Values{"symlink": {"get"}}, true)
+	})
+}
+
+// head returns the header of the newest replica of an object or version, as S3 shows it. The object need not exist.
+func (l *lookUp) head(on effect.Target, query url.Values, majority bool) (http.Header, error) {
+	r := l.req.PreAuthorized(http.MethodHead, "", source)
+	r.SetSwift("v1", swift.Path{Account: on.Account, Container: on.Bucket, Object: on.Key})
+	if query.Set("multipart-manifest", "get"); on.Version != "" {
+		query.Set("version-id", on.Version)
+	}
+	r.SetQuery(query)
+	r.Header.Set("X-Newest", "true")
+	r.Header.Set(swift.BackendOpenExpired, "true") // the request may open it too
+	if majority {
+		info.RequireMajority(r)
+	}
+	m := r.Meta
+	m.Mu.Lock()
+	r.Meta = &web.Meta{
+		TxnID: m.TxnID, Log: m.Log, Start: m.Start, Info: m.Info, Cache: m.Cache, Events: m.Events, APIVersions: m.APIVersions, S3Versioning: true,
+	}
+	m.Mu.Unlock()
+	resp := l.Next.Serve(l.ctx, r)
+	resp.Discard()
+	// The status is 400 for a version in a bucket without versioning, 409 for a broken symlink and 412 for an invalid name.
+	absent := []int{http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed}
+	if !resp.OK() && !slices.Contains(absent, resp.Status) {
+		return nil, errUnavailable
+	}
+	return resp.Header, nil
+}

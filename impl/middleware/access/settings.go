@@ -1,0 +1,82 @@
+package access
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/base64"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"apus/impl/client/info"
+	"apus/impl/lib/parsecache"
+	"apus/impl/middleware/s3api/chunks"
+	"apus/impl/middleware/s3api/policy"
+)
+
+// The keys of the settings that affect access, in the sysmeta of cached container and account info.
+const (
+	PolicyKey       = "s3api-policy"
+	PublicAccessKey = "s3api-public-access-block"
+	// LocksKey marks an account that has had a bucket with Object Lock.
+	LocksKey = "s3api-locks"
+)
+
+// RestrictPublicBuckets is the setting of the public access block by which a public policy allows nothing outside the account.
+const RestrictPublicBuckets = "RestrictPublicBuckets"
+
+// PackPolicy returns the stored form of a bucket policy. It is verbatim but compressed, because the largest one would
+// not otherwise fit in headers. The IDs of the IAM users and roles that it names follow the compressed
+// stream, separated by spaces (format version 13). Earlier releases ignore them.
+func PackPolicy(text []byte, ids ...string) string {
+	var b bytes.Buffer
+	w, _ := flate.NewWriter(&b, flate.BestCompression) // the level is valid
+	_, _ = w.Write(text)                               // in-memory writes cannot fail
+	_ = w.Close()
+	b.WriteString(strings.Join(ids, " "))
+	return base64.StdEncoding.EncodeToString(b.Bytes())
+}
+
+// UnpackPolicy is the inverse of PackPolicy.
+func UnpackPolicy(stored string) (text []byte, ids []string, err error) {
+	packed, err := base64.StdEncoding.DecodeString(stored)
+	if err != nil {
+		return nil, nil, err
+	}
+	rest := bytes.NewBuffer(packed) // flate does not read ahead from an io.ByteReader
+	text, err = io.ReadAll(io.LimitReader(flate.NewReader(rest), policy.MaxSize+1))
+	return text, strings.Fields(rest.String()), err
+}
+
+// Settings parses the settings of buckets, and caches their policies. The zero value is ready to use.
+type Settings struct {
+	policies parsecache.Cache[policy.Policy]
+}
+
+// Of returns the settings in the info of a bucket. A policy that cannot be parsed denies everything, since it is unknown what it was meant to deny.
+func (s *Settings) Of(name string, have *info.ContainerInfo, log *slog.Logger) Bucket {
+	b := Bucket{Versioned: have.VersionsContainer() != "", Archived: have.HasArchive()}
+	stored := chunks.JoinSysmeta(have.Sysmeta, PolicyKey)
+	if stored == "" {
+		return b
+	}
+	b.RestrictsPublic = slices.Contains(strings.Fields(have.Sysmeta[PublicAccessKey]), RestrictPublicBuckets)
+	var err error
+	b.Policy, err = s.policies.Get(name, stored, func() (*policy.Policy, int, error) {
+		text, ids, err := UnpackPolicy(stored)
+		if err != nil {
+			return nil, 0, err
+		}
+		rules, err := policy.Parse(text, name)
+		if err == nil {
+			rules.Bind(ids)
+		}
+		return rules, len(text), err
+	})
+	if err != nil {
+		log.Error("cannot parse the bucket policy; denying all requests", "bucket", name, "err", err)
+		b.Policy = policy.DenyAll()
+	}
+	return b
+}

@@ -1,0 +1,100 @@
+package slo
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"apus/impl/client/info"
+	"apus/impl/queue/multipart"
+	"apus/impl/swift"
+	"apus/impl/swift/effect"
+	"apus/impl/swift/objectlock"
+	"apus/impl/web"
+)
+
+// removal is the manifest that a client deletes together with its segments.
+type removal struct {
+	req      *web.Request
+	path     swift.Path
+	uploadID string // if it is that of an S3 multipart upload
+	// effects are those of deleting the manifest. Its own parts belong to its key, so they have the same.
+	effects []effect.Effect
+	// survives reports that versioning keeps the manifest, as a version that still needs its parts.
+	survives bool
+}
+
+func (f *filter) newRemoval(ctx context.Context, req *web.Request, manifest http.Header) (*removal, *deleteFailure) {
+	_, path, _ := req.Swift()
+	r := &removal{req: req, path: path, uploadID: manifest.Get(multipart.IDSysmeta)}
+	key, id, bucket := req.Target(), req.Query().Get("version-id"), &info.ContainerInfo{}
+	if id != "" || r.uploadID != "" {
+		if bucket = info.Container(ctx, f.next, req, path.Account, path.Container); bucket.Status >= http.StatusInternalServerError {
+			return nil, &deleteFailure{http.StatusServiceUnavailable, unreadableManifest}
+		}
+	}
+	versioned := bucket.VersionsContainer() != ""
+	if id != "" {
+		r.effects = append(r.effects, effect.Effect{Kind: effect.Destroy, On: key.AtVersion(id)})
+	}
+	if id == "" || id == "null" || !versioned {
+		r.effects = append(r.effects, effect.Effect{Kind: effect.Hide, On: key})
+	}
+	r.survives = id == "" && versioned || bucket.HasArchive()
+	return r, nil
+}
+
+// pathOf returns the path of a segment.
+func (r *removal) pathOf(name string) swift.Path {
+	container, object, _ := strings.Cut(strings.TrimPrefix(name, "/"), "/")
+	return swift.Path{Account: r.path.Account, Container: container, Object: object}
+}
+
+// owns reports whether a segment is a part of the manifest's multipart upload.
+func (r *removal) owns(name string) bool {
+	p := r.pathOf(name)
+	on := effect.TargetOf(p)
+	_, id := objectlock.SplitPartName(p.Object)
+	return on.Part && on.SameKey(effect.TargetOf(r.path)) && id == r.uploadID
+}
+
+// toDelete returns the segments that go with the manifest. The collector deletes the parts of one that survives, after the last version that has them.
+func (r *removal) toDelete(list []segment) []segment {
+	return slices.DeleteFunc(list, func(s segment) bool { return s.data != nil || r.survives && r.owns(s.name) })
+}
+
+// authorizeRemoval returns a denial unless the client may delete the manifest and every segment. With async, the expirer deletes the segments. No
+// one authorizes it, and it keeps no versions.
+func (f *filter) authorizeRemoval(ctx context.Context, r *removal, list []segment, async bool) *web.Response {
+	if r.req.Authorize == nil {
+		return nil
+	}
+	version, _, _ := r.req.Swift()
+	authorize := func(p swift.Path, declared []effect.Effect) *web.Response {
+		del := subrequest(r.req, http.MethodDelete, "", "MultipartDELETE")
+		del.SetSwift(version, p)
+		container := info.Container(ctx, f.next, r.req, p.Account, p.Container)
+		if container.Status >= http.StatusInternalServerError {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		del.Declared, del.ACL = declared, container.WriteACL
+		return del.Authorize(ctx, del)
+	}
+	if denial := authorize(r.path, r.effects); denial != nil {
+		return denial
+	}
+	for _, s := range list {
+		var declared []effect.Effect
+		p := r.pathOf(s.name)
+		if on := effect.TargetOf(p); r.owns(s.name) {
+			declared = r.effects
+		} else if async && !on.Part {
+			declared = []effect.Effect{{Kind: effect.Destroy, On: on}}
+		}
+		if denial := authorize(p, declared); denial != nil {
+			return denial
+		}
+	}
+	return nil
+}

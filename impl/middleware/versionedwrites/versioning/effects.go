@@ -1,0 +1,70 @@
+package versioning
+
+import (
+	"context"
+	"maps"
+	"net/http"
+
+	"apus/impl/client/info"
+	"apus/impl/swift/effect"
+	"apus/impl/web"
+)
+
+// Only this filter gives the parameters version-id and versions a meaning, so it declares what they do.
+
+// authorize declares the effects of a request for a versioned key or a version. It authorizes a write, which must happen before
+// the first sub-request and before any error that reveals the container's settings. The proxy authorizes reads.
+func (o *objectRequest) authorize(ctx context.Context, id string) *web.Response {
+	if id != "" {
+		o.req.Declared = o.effectsOn(effect.TargetOf(o.path).AtVersion(id))
+	}
+	if !effect.Writes(o.req.Method) {
+		return nil
+	}
+	return info.AuthorizeWrite(ctx, o.next, o.req)
+}
+
+// effectsOn returns the effects of a request for a version.
+func (o *objectRequest) effectsOn(version effect.Target) []effect.Effect {
+	if key := effect.TargetOf(o.path); key.Part { // its container has no versions, so only null names it
+		return nil
+	}
+	read, destroy := effect.Effect{Kind: effect.Read, On: version}, effect.Effect{Kind: effect.Destroy, On: version}
+	switch o.req.Method {
+	case http.MethodGet, http.MethodHead:
+		return []effect.Effect{read}
+	case http.MethodPut: // the version becomes current
+		return []effect.Effect{{Kind: effect.Add, On: version.Current()}, read}
+	case http.MethodDelete:
+		if version.Version == nullVersion && o.hidden != "" && !o.s3() { // Swift deletes whatever is current, even the link to another version
+			return []effect.Effect{destroy, {Kind: effect.Hide, On: version.Current()}}
+		}
+		return []effect.Effect{destroy}
+	}
+	return nil
+}
+
+// declareVersionListing declares the effects of a container's GET with the parameter versions.
+func declareVersionListing(req *web.Request) {
+	req.Declared = req.Effects()
+	if req.Query().Has("path") { // it selects the current objects, but the prefix selects the versions
+		byPrefix, query := *req, maps.Clone(req.Query())
+		query.Del("path")
+		byPrefix.SetQuery(query)
+		byPrefix.Declared = nil
+		req.Declared = append(req.Declared, byPrefix.Effects()...)
+	}
+	for i, e := range req.Declared {
+		if e.Kind == effect.List && e.Action == "" {
+			req.Declared[i].Action = "ListBucketVersions"
+		}
+	}
+}
+
+// forRepair returns a request that finishes the write of another client, and so needs no permit.
+func (o *objectRequest) forRepair() *objectRequest {
+	repair := *o
+	repair.req = o.req.PreAuthorized(o.req.Method, o.req.Path, source)
+	repair.req.Header = o.req.Header
+	return &repair
+}

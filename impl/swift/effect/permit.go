@@ -1,0 +1,97 @@
+package effect
+
+import (
+	"net/http"
+	"strings"
+	"sync"
+)
+
+// Permit records what a client's request has been authorized to do. The sub-requests that filters send for it with their
+// own rights must stay inside, so a filter that omits a check fails instead of acting. The zero value permits nothing.
+// A Permit is safe for concurrent use.
+type Permit struct {
+	mu      sync.Mutex
+	changes bool // of anything
+	// Most requests concern one key, which needs no map.
+	firstKey Target
+	first    permission
+	others   map[Target]*permission
+}
+
+// permission is what a permit holds for one key, or for the keys with a prefix.
+type permission struct {
+	reads, changes bool
+	// expected describes the objects for which the key has been authorized; see [Permit.Expect].
+	expected func(http.Header) bool
+}
+
+func (p *permission) allows(changes bool) bool {
+	if changes {
+		return p.changes
+	}
+	return p.reads
+}
+
+// Add permits reading a key, or else changing it.
+func (p *Permit) Add(on Target, changes bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	have := p.ensureLocked(on)
+	have.reads, have.changes, p.changes = have.reads || !changes, have.changes || changes, p.changes || changes
+}
+
+// Covers reports whether reading a key, or changing it, is permitted. Filters keep their own state in a bucket's
+// settings and in its versions container, so any change that is permitted covers those.
+func (p *Permit) Covers(on Target, changes bool) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if on.Key == "" {
+		return p.changes || !changes
+	}
+	for on = on.Current(); ; on.Prefix = true {
+		if have := p.findLocked(on); have != nil && have.allows(changes) {
+			return true
+		} else if on.Key == "" {
+			return false
+		}
+		on.Key = on.Key[:strings.LastIndexByte(on.Key[:len(on.Key)-1], '/')+1]
+	}
+}
+
+// Expect records that a key may be read only because of its object's metadata. A later read can find another
+// object, after an overwrite or on a stale replica. matches reports whether a header is of such an object as the first.
+func (p *Permit) Expect(on Target, matches func(http.Header) bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ensureLocked(on).expected = matches
+}
+
+// Accepts reports whether a read has found what Expect has described. A request that changes the key can find anything.
+func (p *Permit) Accepts(on Target, object http.Header) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	have := p.findLocked(on.Current())
+	return have == nil || have.expected == nil || have.changes || have.expected(object)
+}
+
+func (p *Permit) findLocked(key Target) *permission {
+	if key == p.firstKey {
+		return &p.first
+	}
+	return p.others[key]
+}
+
+func (p *Permit) ensureLocked(on Target) *permission {
+	key := on.Current()
+	if key.Prefix = on.Prefix; p.firstKey == (Target{}) {
+		p.firstKey = key
+	}
+	have := p.findLocked(key)
+	if have == nil {
+		if have = new(permission); p.others == nil {
+			p.others = map[Target]*permission{}
+		}
+		p.others[key] = have
+	}
+	return have
+}
