@@ -34,9 +34,8 @@ func daemonPassBugs() []Mutant {
 			Name: "segments-orphaned", Bug: "a large object's manifest is deleted before its segments, which are orphaned if the client disconnects",
 			Scenario: "aborted-requests", Property: "features", Options: map[string]string{"match": "removed with its segments, and"},
 			Edits: []Edit{
-				{"impl/middleware/slo/delete.go", "	for i := range list {\n		if list[i].data == nil {\n", "\tv.manifest, v.failure = false, failure\n\td.queue = append(d.queue, v)\n\tfor i := range list {\n" +
-					"\t\tif list[i].data == nil {\n"},
-				{"impl/middleware/slo/delete.go", "\t}\n\tv.manifest, v.failure = false, failure\n\td.queue = append(d.queue, v)\n}", "	}\n}"},
+				{"impl/middleware/slo/delete.go", "	for i := range list {\n		if list[i].data == nil {\n", "\td.queue = append(d.queue, manifest)\n\tfor i := range list {\n\t\tif list[i].data == nil {\n"},
+				{"impl/middleware/slo/delete.go", "\t}\n\td.queue = append(d.queue, manifest)\n}", "	}\n}"},
 			},
 		}, {
 			Name: "size-before-unknown", Bug: "a database appears to have no pages while another process writes to it",

@@ -38,6 +38,6 @@ func exposureBugs() []Mutant {
 		one("s3-missing-key-revealed", "exposure-missing-key", "an unauthorized user learns which keys exist",
 			Edit{dir + "permissions.go", "return a.maskMissingKey(err, bucket, key)", "return err"}, "s3_acl"),
 		one("s3-parsed-before-authorization", "exposure-before-parsing", "the request bodies of unauthorized users are read and parsed",
-			Edit{dir + "access.go", "	if c.trusted || c.swiftOwner {\n", "	if c.trusted || c.swiftOwner || c.bucket != \"\" {\n"}),
+			Edit{dir + "access.go", "	if c.trusted || c.swiftOwner || isRead(c.client.Method) {\n", "	if c.trusted || c.swiftOwner || c.bucket != \"\" {\n"}),
 	}
 }

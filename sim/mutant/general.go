@@ -30,7 +30,7 @@ func generalBugs() []Mutant {
 		inCases("mode=calm features=multipart,symlinks", "s3-symlink-keeps-parts", "the parts of an object that a symlink has replaced are not collected",
 			Edit{"impl/queue/multipart/references.go", `target != "" && !refers &&`, `target == "" && refers &&`}),
 		inCases("mode=calm features=suspension", "s3-null-version-has-one-id", "a Deny of a null version does not apply to requests that use its other ID",
-			Edit{"impl/middleware/s3api/policy_version_id.go", `return []string{"null", stored}, nil`, "return []string{id}, nil"}),
+			Edit{"impl/middleware/access/conditions.go", `return []string{"null", stored}, nil`, "return []string{id}, nil"}),
 		inCases("mode=calm features=users", "s3-stray-version-authorizes", "an Allow for one version authorizes uploads and listings that carry its ID",
 			Edit{"impl/middleware/s3api/actions.go", "\t\ttarget.version = \"\"\n", ""}),
 		{

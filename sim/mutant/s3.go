@@ -55,11 +55,11 @@ func s3Bugs() []Mutant {
 		}, {
 			Name: "s3-owner-above-policy", Bug: "the owner of an S3 bucket can do what its policy denies to all principals",
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "policy-*"},
-			Edits: []Edit{{"impl/middleware/s3api/access.go", "	if d == policy.Deny {\n", "	if d == policy.Deny && !c.swiftOwner {\n"}},
+			Edits: []Edit{{"impl/middleware/access/decide.go", "case result == policy.Deny:", "case result == policy.Deny && !d.isOwner():"}},
 		}, {
 			Name: "s3-policy-for-one", Bug: "DeleteObjects also deletes objects that the bucket policy protects",
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "policy-*"},
-			Edits: []Edit{{"impl/middleware/s3api/access.go", "target := resourceRef{c.bucket, d.key, d.version}", "target := resourceRef{c.bucket, \"\", d.version}"}},
+			Edits: []Edit{{"impl/middleware/s3api/access.go", "resourceRef{c.bucket, d.key, d.version}", "resourceRef{c.bucket, \"\", d.version}"}},
 		}, {
 			Name: "s3-start-after-beats-token", Bug: "an S3 client that sends start-after with every continuation token gets the first page repeatedly",
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "page-*"},

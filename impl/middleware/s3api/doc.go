@@ -97,8 +97,8 @@
 //   - A write that replaces or deletes the object is not made conditional on its tags.
 //   - A change of tags, ACL or lock does not notice a change of the same object's tags or ACL after
 //     its own last read.
-//   - Tags that a policy checks under another key, that of a segment or a symlink's target, are not
-//     compared.
+//   - With s3_acl, tags by which a policy extends a read to a segment or a symlink's target are not
+//     compared, unless policies_in_swift_api is set.
 //   - A 416 for a dynamic large object is not compared, and can reveal that the object is shorter
 //     than the range.
 //

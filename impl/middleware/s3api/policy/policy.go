@@ -23,7 +23,7 @@
 //   - An empty x-amz-… header or form field counts as absent. s3:x-amz-content-sha256 is absent in
 //     presigned URLs; deny those by s3:authType.
 //   - Tag names in condition keys are case-sensitive. Tags that a copy inherits from its source are
-//     not checked.
+//     checked only for PutObjectTagging.
 //   - s3:VersionId is the ID in the request, and absent in operations that ignore versionId. A null
 //     version also has a timestamp ID. The key then has both values, whichever the request uses, so
 //     a condition on it costs up to two reads from a majority, without which the request gets 503.
@@ -36,7 +36,7 @@
 //     need an Allow for it, and only with s3_acl. With s3_acl, use the public access block or BucketOwnerEnforced to keep
 //     uploaders from publishing their objects.
 //   - A Deny of DeleteObject also applies to uploads and copies with X-Delete-At or X-Delete-After,
-//     and to copies that inherit an expiry time. They need no Allow for it.
+//     and to copies that inherit an expiry time. Only IAM users need an Allow for it.
 //   - A Deny of GetObject also applies to writes and deletions with an ETag in If-Match or
 //     If-None-Match, as does one of GetObjectVersion to deletions by version ID. Unlike at Amazon,
 //     they need no Allow for it, so a user who may only write can test guesses of an object's MD5.
