@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"apus/impl/client/iamapi"
 )
 
@@ -55,3 +57,85 @@ func TestBucketPolicyBindsAdministratorInSwift(t *testing.T) {
 		admin.want(204, "DELETE /data/out/b", "")
 	})
 }
+
+func TestBucketPolicyMeansTheSameInBothAPIs(t *testing.T) {
+	variants(t, func(t *testing.T, owner client) {
+		u := owner.user("guest")
+		owner.want(200, "PUT /data/in/secret", "x", "X-Amz-Tagging", "class=secret")
+		owner.want(204, "PUT /data?policy", document(
+			`{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::test:user/guest"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::data/in/*"}`,
+			`{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::data/*","Condition":{"StringEquals":{"s3:ExistingObjectTag/class":"secret"}}}`))
+		for _, c := range []client{u, u.swift()} {
+			c.want(200, "GET /data/in/a", "")
+			c.want(403, "GET /data/in/secret", "")
+			c.want(403, "GET /data/out/b", "")
+			c.want(403, "DELETE /data/in/a", "")
+		}
+		owner.byName().swift().want(403, "GET /data/in/secret", "")
+		owner.byName().swift().want(200, "GET /data/out/b", "")
+	})
+}
+
+func TestAdministratorCannotRemoveThePolicyThatDeniesIt(t *testing.T) {
+	variants(t, func(t *testing.T, owner client) {
+		admin := owner.user("admin", "admin")
+		owner.want(204, "PUT /data?policy", document(`{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":["arn:aws:s3:::data","arn:aws:s3:::data/*"]}`))
+		admin.want(403, "DELETE /data?policy", "")
+		admin.swift().want(403, "POST /data", "", "X-Container-Read", ".r:*")
+		owner.want(204, "DELETE /data?policy", "")
+	})
+}
+
+func TestSymlinkDoesNotHideTheTagsOrTheNameOfItsTarget(t *testing.T) {
+	variants(t, func(t *testing.T, owner client) {
+		owner.want(200, "PUT /other?versioning", enableVersioning)
+		owner.want(200, "PUT /other/tagged", "x", "X-Amz-Tagging", "a=b")
+		owner.byName().swift().want(201, "PUT /other/link", "", "X-Symlink-Target", "other/tagged")
+		blind := owner.user("blind", "read-write", document(statement("Deny", "s3:GetObjectTagging", "other/tagged")))
+		blind.want(403, "GET /other/link?tagging", "")
+		noCopies := `{"Effect":"Deny","Action":"s3:PutObject","Resource":"*","Condition":{"StringLike":{"s3:x-amz-copy-source":"other/t*"}}}`
+		for _, u := range []client{blind, owner.user("reader", "read-write", document(noCopies))} {
+			u.want(200, "GET /other/link", "")
+			u.want(403, "PUT /data/copy", "", "X-Amz-Copy-Source", "/other/link")
+			u.swift().want(403, "COPY /other/link", "", "Destination", "data/copy")
+		}
+	})
+}
+
+func TestPartsBelongToTheirKey(t *testing.T) {
+	variants(t, func(t *testing.T, owner client) {
+		writer := owner.user("writer", string(iamapi.BucketsPolicy([]string{"data"}, false))).swift()
+		owner.multipart("/data/big")
+		assert.Contains(t, writer.want(200, "DELETE /data/big?multipart-manifest=delete", "").body, "Number Deleted: 2\nNumber Not Found: 0\nResponse Body: \nResponse Status: 200 OK")
+
+		owner.want(200, "PUT /data?versioning", enableVersioning)
+		owner.multipart("/data/big")
+		id := owner.want(200, "HEAD /data/big", "").header.Get("X-Amz-Version-Id")
+		writer.want(403, "DELETE /data/big?multipart-manifest=delete&version-id="+id, "")
+		assert.Contains(t, writer.want(200, "DELETE /data/big?multipart-manifest=delete", "").body, "Response Status: 200 OK")
+		owner.want(404, "HEAD /data/big", "")
+		assert.Equal(t, "/data/big", writer.want(200, "GET /data/big?version-id="+id, "").body)
+	})
+}
+
+func TestExpirerDestroysNoVersionForWhoMayNot(t *testing.T) {
+	variants(t, func(t *testing.T, owner client) {
+		writer := owner.user("writer", string(iamapi.BucketsPolicy([]string{"data", "other"}, false))).swift()
+		owner.want(200, "PUT /data?versioning", enableVersioning)
+		writer.want(201, "PUT /other/manifest?multipart-manifest=put", `[{"path":"data/in/a"}]`)
+		writer.want(403, "DELETE /other/manifest?multipart-manifest=delete&async=true", "")
+		writer.want(200, "GET /other/manifest", "")
+	})
+}
+
+func TestExpectedBucketOwnerIsTheCallersAccount(t *testing.T) {
+	variants(t, func(t *testing.T, owner client) {
+		for _, c := range []client{owner, owner.user("reader", "read-only")} {
+			c.want(200, "GET /data/in/a", "", "X-Amz-Expected-Bucket-Owner", c.call("GetCallerIdentity").Account)
+			c.want(403, "GET /data/in/a", "", "X-Amz-Expected-Bucket-Owner", "test2")
+		}
+	})
+}
+
+// byName returns the owner under the name by which tempauth logs it in.
+func (c client) byName() client { return c.with(c.cluster.SwiftUser, c.cluster.SwiftKey) }
