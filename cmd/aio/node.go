@@ -24,10 +24,10 @@ func (c *Cluster) StopNode(n int) error {
 	if err := c.checkNode(n); err != nil || c.nodes[n-1] == nil {
 		return err
 	}
-	if c.config.Consistency == Strong && c.config.Nodes > 1 {
+	if c.config.Nodes > 1 {
 		var passes errgroup.Group
 		for i := range c.nodes {
-			if i == n-1 || !c.hasVoters {
+			if !c.hasVoters || i == n-1 && c.config.Consistency == Strong {
 				passes.Go(func() error { return c.establishVoters(i) })
 			}
 		}
@@ -43,7 +43,11 @@ func (c *Cluster) StopNode(n int) error {
 
 // establishVoters runs a pass of the replicators of c.nodes[i]. A partition of a strong policy needs
 // all nodes of the cluster until it has voters, and a test may stop one before the daemons' own first pass ends.
+// In an eventually consistent cluster, the same holds for creating IAM users.
 func (c *Cluster) establishVoters(i int) error {
+	if c.config.Consistency != Strong {
+		return c.runPass(i, "object-replicator", map[string]string{"establish_voters": "true", "override_policies": "0"})
+	}
 	start := time.Now()
 	if err := c.runPass(i, "container-replicator", nil); err != nil {
 		return err
@@ -57,7 +61,7 @@ func (c *Cluster) establishVoters(i int) error {
 		for p := range batchSize {
 			batch = append(batch, strconv.Itoa(first+p))
 		}
-		if err := c.runPass(i, "container-replicator", batch); err != nil {
+		if err := c.runPass(i, "container-replicator", map[string]string{"override_partitions": strings.Join(batch, ",")}); err != nil {
 			return err
 		}
 	}
@@ -67,11 +71,12 @@ func (c *Cluster) establishVoters(i int) error {
 	return c.runPass(i, "object-reconstructor", nil)
 }
 
-// runPass runs one pass of a daemon of c.nodes[i] over the given partitions, or over all if there are none.
-func (c *Cluster) runPass(i int, kind daemon.Kind, partitions []string) error {
+// runPass runs one pass of a daemon of c.nodes[i], with further options.
+func (c *Cluster) runPass(i int, kind daemon.Kind, more map[string]string) error {
 	g, name := c.newGroup(), nodeName(i)
 	g.Overrides = func(kind daemon.Kind) map[string]string {
-		options := map[string]string{"override_partitions": strings.Join(partitions, ",")}
+		options := map[string]string{}
+		maps.Copy(options, more)
 		maps.Copy(options, c.config.overrides(kind))
 		return options
 	}

@@ -299,7 +299,8 @@ func TestCreatingKeysWithANodeStopped(t *testing.T) {
 	owner := start(t, aio.Config{})
 	owner.user("u", "read-only")
 	require.NoError(t, owner.cluster.StopNode(1))
-	for range 8 {
+	for i := range 8 {
+		owner.user(fmt.Sprint("new", i), "read-only").want(200, "GET /data/in/a", "")
 		key := owner.call("CreateAccessKey", "UserName", "u").AccessKey
 		u := owner.with(key.AccessKeyID, key.SecretAccessKey)
 		u.want(200, "GET /data/in/a", "")

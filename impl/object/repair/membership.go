@@ -12,16 +12,23 @@ import (
 
 	"apus/impl/client/backend"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/policy"
 	"apus/impl/rare"
 	"apus/impl/ring"
 )
+
+// establishesVoters reports whether every partition of a policy gets its voters before a node fails, because that takes all primaries.
+// Policy 0 has the records of IAM, which are written conditionally.
+func (d *Daemon) establishesVoters(pol *policy.Policy) bool {
+	return pol.Strong || d.votesEarly && pol.Index == 0
+}
 
 // UpdateMembership maintains the voter membership of a partition with conditional writes or strong
 // consistency (see package caspaxos). syncFully must give a device the state of every local object,
 // or a newer one.
 func (p *Pass) UpdateMembership(ctx context.Context, j *Job, syncFully func(context.Context, *ring.Device) error) {
 	m := &caspaxos.Maintainer{
-		Ring: j.Ring.Info().Version, Self: j.Self.ID, Bootstrap: j.Policy.Strong, Others: j.Ring.NonPrimaryIDs(j.Part),
+		Ring: j.Ring.Info().Version, Self: j.Self.ID, Bootstrap: p.daemon.establishesVoters(j.Policy), Others: j.Ring.NonPrimaryIDs(j.Part),
 		Send: func(id int, req *caspaxos.Request) (caspaxos.Response, bool) {
 			return p.sendVote(ctx, j, id, req)
 		},

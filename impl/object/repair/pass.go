@@ -170,8 +170,10 @@ func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring,
 	if err == nil {
 		withBallots, err = d.BallotPartitions(pol, r.PartPower())
 	}
-	if err == nil && pol.Strong { // a partition needs its voters before a node fails
+	if err == nil && p.daemon.establishesVoters(pol) {
 		withBallots = slices.Compact(slices.Sorted(slices.Values(append(withBallots, r.PartitionsOf(self)...))))
+	}
+	if err == nil && pol.Strong {
 		if _, err := d.RingVersion(pol).Raise(r.Info().Version); err != nil { // a full device must still hand off
 			p.daemon.Log(ctx, slog.LevelWarn, "cannot record the ring's version", slog.String("device", self.Device), slog.Any("error", err))
 		}

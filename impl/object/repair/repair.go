@@ -107,7 +107,9 @@ type Daemon struct {
 	readOnly  devices.ReadOnlyCheck
 	lockups   lockups
 	overrides sweep.Overrides
-	runPass   func(context.Context, *Pass) (complete bool)
+	// votesEarly has the voters of policy 0 established in advance even if it is eventually consistent.
+	votesEarly bool
+	runPass    func(context.Context, *Pass) (complete bool)
 }
 
 // New returns a Daemon configured by a section of object-server.conf. runPass makes one pass
@@ -123,7 +125,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *
 		Disks:     diskfile.New(h, sw.Hasher, storage, ev),
 		Machine:   devices.ReadMachine(opts, port),
 		Sender:    ssync.NewSender(h, ssync.ReadConfig(opts)),
-		overrides: sweep.ReadOverrides(opts), runPass: runPass,
+		overrides: sweep.ReadOverrides(opts), runPass: runPass, votesEarly: opts.Bool("establish_voters", false),
 		devices: storage.Devices, readOnly: devices.ReadOnlyCheck{Host: h, ReclaimAge: storage.ReclaimAge},
 	}
 }
