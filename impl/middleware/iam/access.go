@@ -39,6 +39,17 @@ func (f *filter) admit(ctx context.Context, req *web.Request, c *Caller) {
 	req.CleanACL, req.Reseller = acl.Clean, false
 }
 
+// serveSwift passes on an admitted request of the Swift API. The response to a POST to a symlink names its target, as a read does.
+func (f *filter) serveSwift(ctx context.Context, req *web.Request, c *Caller) *web.Response {
+	link := req.Target()
+	resp := f.next.Serve(ctx, req)
+	if resp.Status == http.StatusTemporaryRedirect && !f.gate.Allows(ctx, req, c.Identity(), []effect.Effect{{Kind: effect.Read, On: link}}) {
+		resp.Discard()
+		return web.NewResponse(http.StatusAccepted)
+	}
+	return resp
+}
+
 // authorizeByACL decides as other auth filters do, without policies. ACLs cannot name IAM users, so only an administrator has more rights than anyone.
 func (c *Caller) authorizeByACL(_ context.Context, req *web.Request) *web.Response {
 	_, path, ok := req.Swift()

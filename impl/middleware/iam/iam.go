@@ -150,6 +150,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 			return f.refuse(req, err)
 		}
 		f.admit(ctx, req, caller)
+		return f.serveSwift(ctx, req, caller)
 	}
 	return f.next.Serve(ctx, req)
 }

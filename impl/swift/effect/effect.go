@@ -78,9 +78,11 @@ func TargetOf(p swift.Path) Target {
 	bucket, role := objectlock.BucketOf(p.Container)
 	t := Target{Account: p.Account, Bucket: bucket, Key: p.Object}
 	switch {
+	case role == objectlock.Versions: // a parts container can have versions too
+		if t = TargetOf(swift.Path{Account: p.Account, Container: bucket, Object: keyOfVersion(p.Object)}); p.Object != "" {
+			t.Version = AnyVersion
+		}
 	case role == objectlock.Current || p.Object == "":
-	case role == objectlock.Versions:
-		t.Key, t.Version = keyOfVersion(p.Object), AnyVersion
 	default:
 		if key, id := objectlock.SplitPartName(p.Object); key != "" && objectlock.IsUploadID(id) {
 			t.Key, t.Version, t.Part = key, AnyVersion, true

@@ -166,17 +166,23 @@ func (r *Request) withLinks(effects []Effect, on Target) []Effect {
 		}
 	}
 	for _, value := range r.Header["X-Object-Manifest"] {
-		segments := pathIn(on.Account, value)
-		bucket := Target{Account: on.Account, Bucket: segments.Container}
-		switch _, role := objectlock.BucketOf(segments.Container); {
-		case value == "":
-		case role != objectlock.Current: // a prefix of their names is no prefix of keys
-			effects = append(effects, Effect{On: bucket})
-		default:
-			effects = append(effects,
-				Effect{Kind: List, On: bucket, Need: Incidental, Listing: url.Values{"prefix": {segments.Object}}},
-				Effect{Kind: Refer, On: KeysWith(segments), Need: Incidental})
+		if value != "" {
+			effects = append(effects, dynamicManifest(pathIn(on.Account, value))...)
 		}
+	}
+	return effects
+}
+
+// dynamicManifest returns the effects of storing the manifest of the objects whose names begin with segments.Object.
+func dynamicManifest(segments swift.Path) []Effect {
+	prefix, own := url.Values{"prefix": {segments.Object}}, KeysWith(segments)
+	var parts []Effect
+	if bucket, role := objectlock.BucketOf(segments.Container); role != objectlock.Current { // a prefix of their names is no prefix of keys
+		prefix, parts = nil, []Effect{{Kind: Refer, On: Target{Account: segments.Account, Bucket: bucket, Version: AnyVersion, Prefix: true}}}
+	}
+	effects := slices.Concat(listing(swift.Path{Account: segments.Account, Container: segments.Container}, prefix), []Effect{{Kind: Refer, On: own}}, parts)
+	for i := range effects {
+		effects[i].Need = Incidental
 	}
 	return effects
 }
