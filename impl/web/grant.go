@@ -47,14 +47,15 @@ type Grant struct {
 	// manifest or a symlink arrives in its stored form, possibly before its target, and is
 	// stored unchanged. Object versioning also sets it to archive a static symlink.
 	Verbatim bool
-	// Gate, when set by a filter in front of the auth filter, has the last word before Veto and Bar. It can allow what
-	// the auth filter has refused.
+	// Gate, when set by a filter in front of the auth filter, combines that filter's decision with policies. It can
+	// allow what the auth filter has refused.
 	Gate Gate
 	// Declared and CopyOf are what filters know about the request's effects; see [effect.Request]. Sub-requests do not inherit them.
 	Declared []effect.Effect
 	CopyOf   []effect.Target
 
-	confined bool // see Request.Permitted
+	confined   bool // see Request.Permitted
+	passedGate bool
 }
 
 // Gate decides about a request from the decision of an auth filter, and from the sender that this has passed to [Grant.DecideFor].
@@ -69,11 +70,9 @@ func (g *Grant) Decide(authorize Authorizer) { g.DecideFor(nil, authorize) }
 
 // DecideFor is like Decide, for an auth filter that knows the sender as an access.Sender.
 func (g *Grant) DecideFor(sender any, authorize Authorizer) {
-	if review, inner := g.Review, authorize; review != nil {
-		authorize = func(ctx context.Context, req *Request) *Response { return review(ctx, req, inner) }
-	}
-	gate, denyNonOwner, denyAny := g.Gate, g.Veto, g.Bar
-	if gate == nil && denyNonOwner == nil && denyAny == nil {
+	authorize = g.reviewed(sender, authorize)
+	denyNonOwner, denyAny := g.Veto, g.Bar
+	if g.Gate == nil && denyNonOwner == nil && denyAny == nil {
 		g.Authorize = authorize
 		return
 	}
@@ -81,12 +80,7 @@ func (g *Grant) DecideFor(sender any, authorize Authorizer) {
 		// Owning the source of a copy is independent of owning its destination.
 		preAuthorized := req.Owner && req.AuthorizeOverride
 		req.Owner = false
-		var denial *Response
-		if gate != nil {
-			denial = gate(ctx, req, sender, authorize)
-		} else {
-			denial = authorize(ctx, req)
-		}
+		denial := authorize(ctx, req)
 		owner := req.Owner
 		req.Owner = preAuthorized || owner
 		if denial == nil && denyAny != nil {
@@ -99,21 +93,35 @@ func (g *Grant) DecideFor(sender any, authorize Authorizer) {
 	}
 }
 
-// CheckSynced applies Gate and Bar to a request of container sync, whose signature takes the place of the auth filter. Like
-// an owner's request in Swift, it is subject to no bucket policy.
-func (r *Request) CheckSynced(ctx context.Context) *Response {
-	if r.Gate != nil {
-		asOwner := *r
-		asOwner.Owner = true
-		if denial := r.Gate(ctx, &asOwner, nil, func(context.Context, *Request) *Response { return nil }); denial != nil {
+// reviewed returns an authorizer with Gate and Review applied. A Review can refuse what the Gate has allowed, but cannot allow what it refuses.
+func (g *Grant) reviewed(sender any, authorize Authorizer) Authorizer {
+	gate, review, gated := g.Gate, g.Review, authorize
+	if gate != nil {
+		gated = func(ctx context.Context, req *Request) *Response {
+			denial := gate(ctx, req, sender, authorize)
+			req.passedGate = denial == nil
 			return denial
 		}
 	}
-	if r.Bar != nil {
-		return r.Bar(ctx, r)
+	if review == nil {
+		return gated
 	}
-	return nil
+	return func(ctx context.Context, req *Request) *Response {
+		req.passedGate = false
+		denial := review(ctx, req, gated)
+		if denial == nil && gate != nil && !req.passedGate {
+			denial = gate(ctx, req, sender, Allow)
+			req.passedGate = denial == nil
+		}
+		return denial
+	}
 }
+
+// Allow is an Authorizer that allows every request.
+func Allow(context.Context, *Request) *Response { return nil }
+
+// PassedGate reports whether Gate has allowed the request. It has not run if a filter calls Veto or Bar in place of Authorize.
+func (g *Grant) PassedGate() bool { return g.passedGate }
 
 // inherited returns the part of a Grant that a sub-request keeps. Reseller privilege is not
 // inherited: as in Swift, a filter's sub-requests for a reseller are subject to normal quotas.

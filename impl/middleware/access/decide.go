@@ -126,7 +126,7 @@ func (d decision) judge(e effect.Effect) Verdict {
 		return Verdict{Outcome: Undecided, Err: err}
 	case bucket.Policy != nil && managesPolicy(e.Action) && d.isRoot(e.On):
 		return Verdict{Outcome: ByACL}
-	case bucket.denies() && hasNoName(e.On) && !d.isOwner():
+	case bucket.denies() && isClientSegment(e.On) && !d.isOwner():
 		return Verdict{Outcome: Closed, On: e.On}
 	}
 	v := Verdict{Outcome: ByPolicy}
@@ -170,8 +170,8 @@ func (d decision) isOwner() bool {
 	return owner && refusal == nil
 }
 
-// hasNoName reports whether a target is a Swift client's own object in a bucket's parts container, which no resource of its policy matches.
-func hasNoName(on effect.Target) bool {
+// isClientSegment reports whether a target is a Swift client's own object in a bucket's parts container, which no resource of its policy matches.
+func isClientSegment(on effect.Target) bool {
 	_, role := objectlock.BucketOf(on.Bucket)
 	return role == objectlock.Parts
 }

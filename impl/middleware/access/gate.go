@@ -76,6 +76,17 @@ func (g *Gate) Allows(ctx context.Context, req *web.Request, who *Identity, effe
 	return facts.decide(Attempt{Sender: who, Effects: effects}).Allowed()
 }
 
+// OwnPoliciesAllow reports whether the identity and session policies of an IAM user allow effects. It sends no request.
+func (g *Gate) OwnPoliciesAllow(req *web.Request, who *Identity, effects []effect.Effect) bool {
+	return Decide(who, effects, withoutBuckets{&lookUp{Gate: g, req: req, who: who, refused: true}}).Allowed()
+}
+
+// withoutBuckets are facts in which no bucket has settings.
+type withoutBuckets struct{ *lookUp }
+
+func (withoutBuckets) Bucket(effect.Target) (Bucket, error) { return Bucket{}, nil }
+func (withoutBuckets) Locked(effect.Target) (bool, error)   { return false, nil }
+
 // response returns the refusal of a request of the Swift API, or nil.
 func (v Verdict) response() *web.Response {
 	switch v.Outcome {

@@ -124,8 +124,10 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		out.SetQuery(url.Values{"symlink": {"get"}, "multipart-manifest": {"get"}})
 	}
 	out.AuthorizeOverride, out.Verbatim = true, true
-	if denial := out.CheckSynced(ctx); denial != nil { // an earlier s3api has set hooks, which the auth filter will not run
-		return denial
+	if out.Bar != nil { // set by an earlier s3api; the auth filter will not run it
+		if denial := out.Bar(ctx, &out); denial != nil {
+			return denial
+		}
 	}
 	return f.next.Serve(ctx, &out)
 }

@@ -20,14 +20,14 @@ func (c *Caller) Identity() *access.Identity {
 }
 
 // admit makes a request the caller's.
-func (f *filter) admit(ctx context.Context, req *web.Request, c *Caller) {
+func (f *filter) admit(req *web.Request, c *Caller) {
 	who, m := c.Identity(), req.Meta
 	m.Mu.Lock() // the sub-requests of an earlier filter may be concurrent
 	if m.User != user {
 		m.User, m.UserID = user, c.Principal.DisplayName
 		if !c.Owner {
 			m.WithinLimit = func(account, container string) bool {
-				return f.gate.Allows(ctx, req, who, effect.OnEveryKey(account, container))
+				return f.gate.OwnPoliciesAllow(req, who, effect.OnEveryKey(account, container))
 			}
 		}
 	}

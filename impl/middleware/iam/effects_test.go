@@ -128,6 +128,26 @@ func TestExpirerDestroysNoVersionForWhoMayNot(t *testing.T) {
 	})
 }
 
+func TestRefusedDeletionOfNestedManifestChangesNothing(t *testing.T) {
+	owner := start(t, oneNode())
+	owner.byName().swift().want(201, "PUT /data/inner?multipart-manifest=put", `[{"path":"other/in/a"}]`)
+	owner.byName().swift().want(201, "PUT /data/outer?multipart-manifest=put", `[{"path":"data/in/a"},{"path":"data/inner"}]`)
+	u := owner.user("u", "read-write", document(statement("Deny", "s3:DeleteObject", "other/*"))).swift()
+	u.want(403, "DELETE /data/outer?multipart-manifest=delete", "")
+	assert.Equal(t, "/data/in/a/other/in/a", u.want(200, "GET /data/outer", "").body)
+}
+
+func TestDenyInArchiveAppliesInBothAPIs(t *testing.T) {
+	owner := start(t, oneNode())
+	owner.byName().swift().want(204, "POST /data", "", "X-Versions-Location", "other")
+	owner.want(200, "PUT /data/in/a", "second")
+	owner.want(204, "PUT /other?policy", document(`{"Effect":"Deny","Principal":"*","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::other/*"}`))
+	admin := owner.user("admin", "admin")
+	admin.want(403, "DELETE /data/in/a", "")
+	admin.swift().want(403, "DELETE /data/in/a", "")
+	assert.Equal(t, "second", admin.want(200, "GET /data/in/a", "").body)
+}
+
 func TestExpectedBucketOwnerIsTheCallersAccount(t *testing.T) {
 	variants(t, func(t *testing.T, owner client) {
 		for _, c := range []client{owner, owner.user("reader", "read-only")} {

@@ -149,7 +149,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		if err != nil {
 			return f.refuse(req, err)
 		}
-		f.admit(ctx, req, caller)
+		f.admit(req, caller)
 		return f.serveSwift(ctx, req, caller)
 	}
 	return f.next.Serve(ctx, req)
@@ -168,7 +168,7 @@ func (f *filter) serveSigned(ctx context.Context, req *web.Request) {
 	}
 	if caller := CallerOf(p); caller != nil {
 		req.ResolveAccount()
-		f.admit(ctx, req, caller)
+		f.admit(req, caller)
 	}
 }
 

@@ -25,7 +25,7 @@ func targetOf(path string) (t target) {
 	return t
 }
 
-// access holds the parts of a request on which its authorization depends.
+// attempt holds the parts of a request on which its authorization depends.
 type attempt struct {
 	target
 	method  string

@@ -94,7 +94,7 @@ func (c *call) outsideSwiftAPI() bool {
 }
 
 // setAnonymous marks the request as an unsigned one for anonymous_account. If an auth filter
-// precedes s3api, its authorizer does not include the Gate and Review hooks yet.
+// precedes s3api, its authorizer does not include the Gate hook yet.
 func (c *call) setAnonymous() {
 	c.unsignedAccount = c.anonymousAccount
 	if c.client.Authorize != nil {

@@ -20,13 +20,13 @@ const (
 
 // serveNative passes on a Swift API request.
 func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Response {
-	req.Gate, req.Review, req.Bar = f.gate.Check, f.reviewNative, f.admitNative
+	req.Gate, req.Veto, req.Bar = f.gateNative, f.gateUnlessPassed, f.admitNative
 	if req.Authorize != nil { // set by tempurl
 		req.Decide(req.Authorize)
 	}
 	f.watchManifests(req)
-	if req.Verbatim { // container sync has verified a signature, and no auth filter runs the hooks
-		if denial := req.CheckSynced(ctx); denial != nil {
+	if req.Verbatim { // container sync has verified a signature, and no auth filter runs Bar
+		if denial := req.Bar(ctx, req); denial != nil {
 			return denial
 		}
 	}
@@ -46,10 +46,32 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 	return f.next.Serve(ctx, req)
 }
 
+// gateNative is the Gate hook of a Swift API request.
+func (f *filter) gateNative(ctx context.Context, req *web.Request, sender any, authorize web.Authorizer) *web.Response {
+	return f.gate.Check(ctx, req, sender, func(ctx context.Context, req *web.Request) *web.Response {
+		return f.reviewAccess(ctx, req, authorize, direct)
+	})
+}
+
+// gateUnlessPassed is the Veto hook of a Swift API request. It applies the gate for a filter that has allowed the request itself.
+func (f *filter) gateUnlessPassed(ctx context.Context, req *web.Request) *web.Response {
+	if req.PassedGate() {
+		return nil
+	}
+	return f.gate.Check(ctx, req, nil, web.Allow)
+}
+
 // admitNative is the Bar hook of a Swift API request. It notes a foreign link, and marks the bucket into
 // which a copy brings tags. Only the PUT that the copy filter sends shows them, and the hook runs when
 // that PUT has been authorized.
 func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Response {
+	if !req.PassedGate() { // as with container sync, which no bucket policy binds
+		asOwner := *req
+		asOwner.Owner = true
+		if denial := f.gateUnlessPassed(ctx, &asOwner); denial != nil {
+			return denial
+		}
+	}
 	_, path, _ := req.Swift()
 	if !path.IsObject() {
 		return nil

@@ -22,9 +22,6 @@ type operation struct {
 	aclScope scope
 	// createsBucket is set for CreateBucket, which has no grants to check yet.
 	createsBucket bool
-	// managesPolicy is set for the bucket policy operations, which the owner may always
-	// perform.
-	managesPolicy bool
 	// writesInternal is set if the operation may write to an internal account before it writes
 	// to the client's.
 	writesInternal bool
@@ -112,9 +109,9 @@ var subresources = []resource{
 		"DELETE": {run: (*handlers).deleteBucketLifecycle, permission: permOwner},
 	}},
 	{"policy", "POLICY", map[string]operation{
-		"GET":    {run: (*handlers).getBucketPolicy, permission: permOwner, managesPolicy: true},
-		"PUT":    {run: (*handlers).putBucketPolicy, permission: permOwner, managesPolicy: true},
-		"DELETE": {run: (*handlers).deleteBucketPolicy, permission: permOwner, managesPolicy: true},
+		"GET":    {run: (*handlers).getBucketPolicy, permission: permOwner},
+		"PUT":    {run: (*handlers).putBucketPolicy, permission: permOwner},
+		"DELETE": {run: (*handlers).deleteBucketPolicy, permission: permOwner},
 	}},
 	{"policyStatus", "POLICY_STATUS", map[string]operation{
 		"GET": {run: (*handlers).getBucketPolicyStatus, permission: permOwner},

@@ -45,12 +45,7 @@ const (
 	s3Writing                 // an S3 operation writes its own key, and inspects the upload for that
 )
 
-// reviewNative is the web.Grant.Review of a request of the Swift API.
-func (f *filter) reviewNative(ctx context.Context, req *web.Request, authorize web.Authorizer) *web.Response {
-	return f.reviewAccess(ctx, req, authorize, direct)
-}
-
-// review is the web.Grant.Review of an S3 request.
+// review applies the auth filter's decision to a sub-request of an S3 request.
 func (a *authorizer) review(ctx context.Context, req *web.Request, authorize web.Authorizer) *web.Response {
 	c := a.call
 	use := direct

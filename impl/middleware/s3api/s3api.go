@@ -95,7 +95,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		return c.serveQueryProtocol()
 	}
 	h := newHandlers(c)
-	req.Gate, req.Review = h.auth.gate, h.auth.review
+	req.Gate = h.auth.gate
 	resp, err := h.dispatch()
 	if errors.Is(err, errNotS3) {
 		return f.serveNative(ctx, req)

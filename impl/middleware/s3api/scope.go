@@ -3,6 +3,7 @@ package s3api
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 
 	"apus/impl/middleware/access"
@@ -24,7 +25,7 @@ func (a *authorizer) narrowed() *authorizer {
 	own, client := *a.call, *a.call.client
 	auth := a.withCall(&own)
 	own.client, own.subrequests = &client, auth
-	client.Gate, client.Review = auth.gate, auth.review
+	client.Gate = auth.gate
 	if own.unsignedAccount != "" {
 		own.setAnonymous()
 	}
@@ -112,10 +113,26 @@ func bucketOf(container string) string {
 
 // gate is the web.Gate of an S3 request, for the sub-requests that reach the auth filter.
 func (a *authorizer) gate(ctx context.Context, req *web.Request, _ any, authorize web.Authorizer) *web.Response {
-	if req.Method == "TEST" || a.inScope(req) {
+	if req.Method == "TEST" {
 		return authorize(ctx, req)
 	}
-	return a.decideOutOfScope(ctx, req, authorize)
+	reviewed := func(ctx context.Context, req *web.Request) *web.Response { return a.review(ctx, req, authorize) }
+	if !a.inScope(req) {
+		return a.decideOutOfScope(ctx, req, reviewed)
+	} else if denial := reviewed(ctx, req); denial != nil {
+		return denial
+	}
+	return a.decideDeclared(ctx, req)
+}
+
+// decideDeclared decides about what a filter has declared that a sub-request in scope does to other keys, as legacy versioning does to its archive.
+func (a *authorizer) decideDeclared(ctx context.Context, req *web.Request) *web.Response {
+	c := a.call
+	others := slices.DeleteFunc(slices.Clone(req.Declared), func(e effect.Effect) bool { return e.On.SameKey(req.Target()) })
+	if len(others) == 0 {
+		return nil
+	}
+	return c.gate.CheckEffects(ctx, req, access.Attempt{Sender: c.identity(), Effects: others, Signature: c.signatureValue}, web.Allow)
 }
 
 // decideOutOfScope has the gate decide about a sub-request, given the decision of the ACLs.
@@ -138,7 +155,7 @@ func (a *authorizer) decideOutOfScope(ctx context.Context, req *web.Request, aut
 // authorizeSubrequest authorizes a sub-request of a trusted operation.
 func (a *authorizer) authorizeSubrequest(ctx context.Context, req *web.Request) *web.Response {
 	if a.inScope(req) {
-		return nil
+		return a.decideDeclared(ctx, req)
 	}
 	_, path, _ := req.Swift()
 	a.noteTarget(path)
@@ -150,7 +167,7 @@ func (a *authorizer) authorizeSubrequest(ctx context.Context, req *web.Request) 
 	}
 	check := *req
 	check.Owner = a.call.swiftOwner
-	return a.decideOutOfScope(ctx, &check, func(context.Context, *web.Request) *web.Response { return nil })
+	return a.decideOutOfScope(ctx, &check, web.Allow)
 }
 
 // grantsReach reports whether the S3 grants that have allowed an operation also cover a sub-request out of its scope. They

@@ -64,8 +64,8 @@ func (r *removal) toDelete(list []segment) []segment {
 	return slices.DeleteFunc(list, func(s segment) bool { return s.data != nil || r.survives && r.owns(s.name) })
 }
 
-// authorizeRemoval returns a denial unless the client may delete the manifest and every segment. With async, the expirer deletes the segments. No
-// one authorizes it, and it keeps no versions.
+// authorizeRemoval returns a denial unless the client may delete the manifest and every segment, also of nested manifests.
+// With async, the expirer deletes the segments. No one authorizes it, and it keeps no versions.
 func (f *filter) authorizeRemoval(ctx context.Context, r *removal, list []segment, async bool) *web.Response {
 	if r.req.Authorize == nil {
 		return nil
@@ -84,7 +84,18 @@ func (f *filter) authorizeRemoval(ctx context.Context, r *removal, list []segmen
 	if denial := authorize(r.path, r.effects); denial != nil {
 		return denial
 	}
-	for _, s := range list {
+	seen := map[string]bool{}
+	for list = slices.Clone(list); len(list) > 0 && len(seen)+len(list) <= queueFactor*int(f.maxSegments); list = list[1:] { // the rest of a larger tree is authorized as it is deleted
+		s := list[0]
+		if s.data != nil || seen[s.name] {
+			continue
+		} else if seen[s.name] = true; s.nested {
+			nested, _, failure := f.loadForDelete(ctx, r.req, s.name, false)
+			if failure != nil && (failure.status == http.StatusUnauthorized || failure.status == http.StatusForbidden) {
+				return web.NewResponse(http.StatusForbidden)
+			}
+			list = append(list, nested...)
+		}
 		var declared []effect.Effect
 		p := r.pathOf(s.name)
 		if on := effect.TargetOf(p); r.owns(s.name) {

@@ -101,6 +101,8 @@ func keyOfVersion(name string) string {
 // Current returns the current version of t's key.
 func (t Target) Current() Target { return Target{Account: t.Account, Bucket: t.Bucket, Key: t.Key} }
 
+func (t Target) bucket() Target { return Target{Account: t.Account, Bucket: t.Bucket} }
+
 // AtVersion returns a version of t's key.
 func (t Target) AtVersion(id string) Target {
 	t = t.Current()

@@ -61,10 +61,10 @@ func TestEffects(t *testing.T) {
 		{"GET ", nil, "List"},
 		{"POST ", nil, "Unknown"},
 		{"GET /b/k", nil, "Read b/k"},
-		{"GET /b/k", []string{"X-Account-Access-Control", "{}"}, "Read b/k, Unknown"},
 		{"DELETE /b/k?version-id=1", nil, "Hide b/k"}, // only the versioning filter knows the parameter
 		{"PATCH /b/k", nil, "Unknown b/k"},
 		{"POST /b/k", []string{"X-Delete-After", "1"}, "Alter b/k, Hide b/k?"},
+		{"POST /b/k", []string{"X-Delete-After", "1", "X-Account-Access-Control", "{}"}, "Alter b/k, Hide b/k?"},
 		{"GET /\x00versions\x00b/\x00k\x001", nil, "Read b/k@*"},
 		{"PUT /b+segments/k/" + uploadID + "/1", nil, "Add b/k@*, Destroy b/k@*, Destroy:AbortMultipartUpload b/k@*"},
 		{"DELETE /b+segments/k/1", nil, "Hide b+segments/k/1"},
@@ -72,7 +72,7 @@ func TestEffects(t *testing.T) {
 		{"PUT /b/k", []string{"X-Symlink-Target", "%00versions%00b/%00k%001"}, "Add b/k"},
 		{"PUT /b/k", []string{"X-Symlink-Target", "%00versions%00b/%00other%001"}, "Add b/k, Refer b/other@*?"},
 		{"POST /b/k", []string{"X-Object-Manifest", "c/p"}, "Alter b/k, List c p?, Refer c/p…?"},
-		{"PUT /b/k", []string{"X-Object-Manifest", "b+segments/k"}, "Add b/k, List:ListBucketVersions b?, List:ListBucketMultipartUploads b?, Refer b+segments/k…?, Refer b@*…?"},
+		{"PUT /b/k", []string{"X-Object-Manifest", "b+segments/k"}, "Add b/k, List:ListBucketVersions b?, List:ListBucketMultipartUploads b?, Refer b+segments/k…?, Refer b…?, Refer b@*…?"},
 		{"GET /\x00versions\x00b+segments/\x00k/" + uploadID + "\x001", nil, "Read b/k@*"},
 		{"GET /b?prefix=p", nil, "List b p"},
 		{"HEAD /b?prefix=p", nil, "List b"},
@@ -124,6 +124,7 @@ func TestPermit(t *testing.T) {
 		{Target{Account: "a", Bucket: "c", Key: "written"}, false, false},
 		{Target{Account: "x", Bucket: "b", Key: "written"}, false, false},
 		{bucket, true, true},
+		{Target{Account: "a", Bucket: "c"}, true, false},
 	} {
 		assert.Equal(t, fmt.Sprint(c.reads, c.writes), fmt.Sprint(p.Covers(c.on, false), p.Covers(c.on, true)), "%+v", c.on)
 	}

@@ -10,8 +10,7 @@ import (
 // own rights must stay inside, so a filter that omits a check fails instead of acting. The zero value permits nothing.
 // A Permit is safe for concurrent use.
 type Permit struct {
-	mu      sync.Mutex
-	changes bool // of anything
+	mu sync.Mutex
 	// Most requests concern one key, which needs no map.
 	firstKey Target
 	first    permission
@@ -37,16 +36,20 @@ func (p *Permit) Add(on Target, changes bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	have := p.ensureLocked(on)
-	have.reads, have.changes, p.changes = have.reads || !changes, have.changes || changes, p.changes || changes
+	have.reads, have.changes = have.reads || !changes, have.changes || changes
+	if changes && have != &p.first {
+		p.ensureLocked(on.bucket()).changes = true
+	}
 }
 
 // Covers reports whether reading a key, or changing it, is permitted. Filters keep their own state in a bucket's
-// settings and in its versions container, so any change that is permitted covers those.
+// settings and in its versions container, so a permitted change of any of its keys covers those.
 func (p *Permit) Covers(on Target, changes bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if on.Key == "" {
-		return p.changes || !changes
+		have := p.others[on.bucket()]
+		return !changes || have != nil && have.changes || p.first.changes && p.firstKey.bucket() == on.bucket()
 	}
 	for on = on.Current(); ; on.Prefix = true {
 		if have := p.findLocked(on); have != nil && have.allows(changes) {

@@ -45,8 +45,6 @@ func (r *Request) Effects() []Effect {
 		effects = r.onAccount(on)
 	}
 	switch stores := r.Method == http.MethodPut || r.Method == http.MethodPost; {
-	case r.Header["X-Account-Access-Control"] != nil: // tempauth stores it
-		return append(effects, Effect{On: Target{Account: on.Account}})
 	case stores && r.Path.IsObject():
 		return r.withMetadata(effects, on)
 	case stores && r.Path.IsContainer():
@@ -178,7 +176,10 @@ func dynamicManifest(segments swift.Path) []Effect {
 	prefix, own := url.Values{"prefix": {segments.Object}}, KeysWith(segments)
 	var parts []Effect
 	if bucket, role := objectlock.BucketOf(segments.Container); role != objectlock.Current { // a prefix of their names is no prefix of keys
-		prefix, parts = nil, []Effect{{Kind: Refer, On: Target{Account: segments.Account, Bucket: bucket, Version: AnyVersion, Prefix: true}}}
+		keys := KeysWith(swift.Path{Account: segments.Account, Container: bucket})
+		versions := keys
+		versions.Version = AnyVersion
+		prefix, parts = nil, []Effect{{Kind: Refer, On: keys}, {Kind: Refer, On: versions}}
 	}
 	effects := slices.Concat(listing(swift.Path{Account: segments.Account, Container: segments.Container}, prefix), []Effect{{Kind: Refer, On: own}}, parts)
 	for i := range effects {
@@ -207,7 +208,7 @@ func OnEveryKey(account, container string) []Effect {
 // withSettings adds what the header of a container's PUT or POST does.
 func (r *Request) withSettings(effects []Effect, on Target) []Effect {
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
-		for _, action := range settingActions(name) {
+		for _, action := range actionsOfHeader(name) {
 			if !slices.ContainsFunc(effects, func(e Effect) bool { return e.Action == action }) {
 				effects = append(effects, ForAction(action, on, Required))
 			}
@@ -226,8 +227,8 @@ func (r *Request) withSettings(effects []Effect, on Target) []Effect {
 	return effects
 }
 
-// settingActions returns the S3 actions that amount to storing a container's header. The empty one stands for a setting that S3 lacks.
-func settingActions(header string) []string {
+// actionsOfHeader returns the S3 actions that amount to storing a container's header. The empty one stands for a setting that S3 lacks.
+func actionsOfHeader(header string) []string {
 	name := strings.TrimPrefix(strings.TrimPrefix(header, "X-"), "Remove-")
 	has := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
 	switch {

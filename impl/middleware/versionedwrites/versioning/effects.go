@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"apus/impl/client/info"
+	"apus/impl/swift"
 	"apus/impl/swift/effect"
 	"apus/impl/web"
 )
@@ -59,6 +60,15 @@ func declareVersionListing(req *web.Request) {
 			req.Declared[i].Action = "ListBucketVersions"
 		}
 	}
+}
+
+// ownRequest returns a sub-request for a record, or for a step of a bucket's record. It needs no permit, because any request, even a read,
+// may have to finish or undo the write of another client.
+func (o *objectRequest) ownRequest(method string, p swift.Path) *web.Request {
+	req := o.req.PreAuthorized(method, "", source)
+	req.SetSwift("v1", p)
+	req.Header.Set(swift.BackendAllowReservedNames, "true")
+	return req
 }
 
 // forRepair returns a request that finishes the write of another client, and so needs no permit.

@@ -68,12 +68,7 @@ func (o *objectRequest) inPolicy(bucket *info.ContainerInfo, policy int) *strong
 }
 
 func (o *objectRequest) records() *record.Store {
-	return &record.Store{Proxy: o.next, Clock: o.mover.Clock, NewRequest: func(method string, p swift.Path) *web.Request {
-		req := o.req.PreAuthorized(method, "", source) // a read may finish the last write
-		req.SetSwift("v1", p)
-		req.Header.Set(swift.BackendAllowReservedNames, "true")
-		return req
-	}}
+	return &record.Store{Proxy: o.next, Clock: o.mover.Clock, NewRequest: o.ownRequest}
 }
 
 // serve dispatches the request. id is its version-id, and at that as a timestamp.
@@ -174,8 +169,10 @@ func (s *strongRequest) decide(ctx context.Context, op decision.Op) (decision.Ou
 
 // commit commits an operation, and returns its outcome or an error response. verify may be nil.
 func (s *strongRequest) commit(ctx context.Context, op decision.Op, verify func(context.Context) error) (decision.Outcome, *web.Response) {
-	if denial := s.req.CheckPermit(); denial != nil { // nothing refuses the steps that follow the commit
-		return decision.Outcome{}, denial
+	if op.Kind != decision.Repair { // nothing refuses the steps that follow the commit
+		if denial := s.req.CheckPermit(); denial != nil {
+			return decision.Outcome{}, denial
+		}
 	}
 	ctx = context.WithoutCancel(ctx)
 	defer s.keys.Acquire(ctx, s.path.String())()

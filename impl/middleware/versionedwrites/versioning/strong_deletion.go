@@ -97,7 +97,7 @@ func (w *bucketWriter) prepareDeletion(ctx context.Context, now *info.ContainerI
 	if errResp := w.requireEmpty(ctx, w.req, w.path, hasObjects); errResp != nil {
 		return errResp
 	}
-	post := w.mover.Request(w.req, http.MethodPost, "v1", w.path)
+	post := w.ownRequest(http.MethodPost, w.path)
 	maps.Copy(post.Header, fenceHeader("true"))
 	resp := w.next.Serve(ctx, post) // it returns once all leases on the old settings have expired
 	if !resp.OK() {
@@ -126,7 +126,7 @@ func (w *bucketWriter) reserveVersions(ctx context.Context) *web.Response {
 	} else if !versions.OK() {
 		return nil
 	}
-	resp := w.reserve(ctx, w.mover.Request(w.req, http.MethodDelete, "v1", w.versionsPath()), decision.DeleteVersions)
+	resp := w.reserve(ctx, w.ownRequest(http.MethodDelete, w.versionsPath()), decision.DeleteVersions)
 	if resp.Discard(); resp.OK() {
 		return nil
 	} else if resp.Status != http.StatusConflict {
@@ -160,7 +160,7 @@ func (w *bucketWriter) reserve(ctx context.Context, check *web.Request, action d
 // release ends the reservations of a deletion that has not been applied.
 func (w *bucketWriter) release(ctx context.Context) {
 	for _, e := range w.reserved {
-		req := w.mover.Request(w.req, http.MethodDelete, "v1", w.deletedBy(e))
+		req := w.ownRequest(http.MethodDelete, w.deletedBy(e))
 		req.Header[merge.Release], req.Header[swift.BackendDryRun] = e.Header[merge.Release], []string{"true"}
 		w.next.Serve(ctx, req).Discard() // otherwise they expire
 	}
@@ -203,7 +203,7 @@ func (w *bucketWriter) applyDeletion(ctx context.Context, e decision.Effect) err
 }
 
 func (w *bucketWriter) sendDeletion(ctx context.Context, p swift.Path, e decision.Effect) error {
-	req := w.mover.Request(w.req, http.MethodDelete, "v1", p)
+	req := w.ownRequest(http.MethodDelete, p)
 	maps.Copy(req.Header, http.Header(e.Header).Clone())
 	req.Header.Set(merge.CommittedDeletion, "true")
 	req.Header.Set("X-Timestamp", e.At.Internal())
@@ -261,7 +261,7 @@ func (w *bucketWriter) emptyRemnant(ctx context.Context, p swift.Path, remnant *
 
 // erase deletes an object of a deleted container and its row, but no later write of its name.
 func (w *bucketWriter) erase(ctx context.Context, object swift.Path, policy int, written swift.Timestamp) error {
-	req := w.mover.Request(w.req, http.MethodDelete, "v1", object)
+	req := w.ownRequest(http.MethodDelete, object)
 	swift.SetPolicyIndex(req.Header, policy)
 	req.Header.Set("X-Timestamp", swift.NewTimestamp(written.Ticks()+1, 0).Internal())
 	req.Header.Set(swift.BackendPrechecked, "true")
@@ -275,7 +275,7 @@ func (w *bucketWriter) revive(ctx context.Context, p swift.Path, remnant *info.C
 	if err := w.restoreVersionsContainer(ctx, remnant); err != nil {
 		return err
 	}
-	cancel := w.mover.Request(w.req, http.MethodPost, "v1", p)
+	cancel := w.ownRequest(http.MethodPost, p)
 	cancel.Header.Set(merge.CancelDeletion, "true")
 	return w.send(ctx, cancel, http.StatusNotFound)
 }

@@ -210,7 +210,7 @@ func (f fence) whileExists(ctx context.Context, w *bucketWriter, begun *info.Con
 
 // undo deletes what a write has stored in a deleted bucket. No listing may show it, and the next bucket of the name would have it.
 func (w *bucketWriter) undo(ctx context.Context, key swift.Path, begun *info.ContainerInfo) error {
-	head := w.mover.Request(w.req, http.MethodHead, "v1", key)
+	head := w.ownRequest(http.MethodHead, key)
 	head.RawQuery = "symlink=get"
 	swift.SetPolicyIndex(head.Header, begun.PolicyIndex)
 	resp := w.next.Serve(ctx, head)
@@ -268,7 +268,7 @@ func (w *bucketWriter) unfence(ctx context.Context, now *info.ContainerInfo) ([]
 	if stateOfBucket(now) != bucketFenced {
 		return nil, nil
 	}
-	check := w.mover.Request(w.req, http.MethodPost, "v1", w.path)
+	check := w.ownRequest(http.MethodPost, w.path)
 	check.Header.Set(swift.BackendDryRun, "true")
 	resp := w.next.Serve(ctx, check)
 	at, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp))

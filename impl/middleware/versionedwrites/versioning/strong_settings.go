@@ -222,7 +222,7 @@ func (w *bucketWriter) Apply(ctx context.Context, e decision.Effect) error {
 		w.last = consume(web.NewResponse(http.StatusServiceUnavailable))
 		return errNoContainer
 	}
-	req := w.mover.Request(w.req, e.Method, "v1", w.path)
+	req := w.ownRequest(e.Method, w.path)
 	maps.Copy(req.Header, http.Header(e.Header).Clone())
 	req.Header.Set("X-Timestamp", e.At.Internal())
 	swift.UseReserve(req.Header, swift.WholeReserve)
