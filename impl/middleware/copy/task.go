@@ -113,9 +113,10 @@ func (t *task) put(src *web.Response) *web.Request {
 	p.Header = mergeHeaders(src.Header, t.header(), config.Truth(t.client.Header.Get("X-Fresh-Metadata")))
 	p.Header.Set("Content-Length", strconv.FormatInt(src.ContentLength, 10))
 	query := t.query()
-	from := effect.TargetOf(t.from)
-	from.Version = cmp.Or(from.Version, query.Get("version-id"))
-	p.CopyOf = web.CopySources(from, src.Header)
+	if from := effect.TargetOf(t.from); from.Key != "" { // the caller of Put has authorized its source
+		from.Version = cmp.Or(from.Version, query.Get("version-id"))
+		p.CopyOf = web.CopySources(from, src.Header)
+	}
 	_, static := src.Header["X-Static-Large-Object"]
 	_, dynamic := src.Header["X-Object-Manifest"]
 	dynamic = dynamic && !static

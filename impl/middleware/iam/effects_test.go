@@ -145,6 +145,11 @@ func TestDenyInArchiveAppliesInBothAPIs(t *testing.T) {
 	admin := owner.user("admin", "admin")
 	admin.want(403, "DELETE /data/in/a", "")
 	admin.swift().want(403, "DELETE /data/in/a", "")
+	admin.want(200, "PUT /third", "")
+	admin.want(200, "PUT /third/segment", "x")
+	admin.swift().want(201, "PUT /data/manifest?multipart-manifest=put", `[{"path":"third/segment"}]`)
+	admin.swift().want(403, "DELETE /data/manifest?multipart-manifest=delete", "")
+	admin.want(200, "GET /third/segment", "")
 	assert.Equal(t, "second", admin.want(200, "GET /data/in/a", "").body)
 }
 

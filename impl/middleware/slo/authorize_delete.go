@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
+	"apus/impl/middleware/versionedwrites/legacy"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
@@ -70,18 +71,7 @@ func (f *filter) authorizeRemoval(ctx context.Context, r *removal, list []segmen
 	if r.req.Authorize == nil {
 		return nil
 	}
-	version, _, _ := r.req.Swift()
-	authorize := func(p swift.Path, declared []effect.Effect) *web.Response {
-		del := subrequest(r.req, http.MethodDelete, "", "MultipartDELETE")
-		del.SetSwift(version, p)
-		container := info.Container(ctx, f.next, r.req, p.Account, p.Container)
-		if container.Status >= http.StatusInternalServerError {
-			return web.NewResponse(http.StatusServiceUnavailable)
-		}
-		del.Declared, del.ACL = declared, container.WriteACL
-		return del.Authorize(ctx, del)
-	}
-	if denial := authorize(r.path, r.effects); denial != nil {
+	if denial := f.authorizeDelete(ctx, r.req, r.path, r.effects); denial != nil {
 		return denial
 	}
 	seen := map[string]bool{}
@@ -103,9 +93,27 @@ func (f *filter) authorizeRemoval(ctx context.Context, r *removal, list []segmen
 		} else if async && !on.Part {
 			declared = []effect.Effect{{Kind: effect.Destroy, On: on}}
 		}
-		if denial := authorize(p, declared); denial != nil {
+		if denial := f.authorizeDelete(ctx, r.req, p, declared); denial != nil {
 			return denial
 		}
 	}
 	return nil
+}
+
+// authorizeDelete returns a denial unless the client may delete an object. declared is nil for a plain deletion.
+func (f *filter) authorizeDelete(ctx context.Context, client *web.Request, p swift.Path, declared []effect.Effect) *web.Response {
+	container := info.Container(ctx, f.next, client, p.Account, p.Container)
+	if container.Status >= http.StatusInternalServerError {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	inArchive, ok := legacy.DeleteEffects(client, container, p)
+	if !ok {
+		return web.NewResponse(http.StatusForbidden)
+	}
+	version, _, _ := client.Swift()
+	del := subrequest(client, http.MethodDelete, "", "MultipartDELETE")
+	del.SetSwift(version, p)
+	del.ACL, del.Declared = container.WriteACL, declared
+	del.Declared = append(del.Effects(), inArchive...)
+	return del.Authorize(ctx, del)
 }

@@ -253,3 +253,11 @@ func TestLimitCoversVersionsLocation(t *testing.T) {
 		require.Equal(t, "data", app.swift(200, "GET", "/mine/o", "").Body)
 	})
 }
+
+func TestLimitedUserCopiesTags(t *testing.T) {
+	withLimitedUser(t, false, func(t *testing.T, _, app client) {
+		app.s3(200, "PUT", "/mine/tagged", "data", "X-Amz-Tagging", "a=b")
+		app.s3(200, "PUT", "/mine/copy", "", copySource, "/mine/tagged")
+		app.swift(201, "COPY", "/mine/tagged", "", "Destination", "mine/copy")
+	})
+}

@@ -92,12 +92,12 @@ func (f *filter) serveObject(ctx context.Context, req *web.Request, version stri
 		// It is unknown whether the container is versioned.
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	archiveName, history := f.archiveOf(settings)
+	archiveName, history := archiveOf(settings, f.mode)
 	if archiveName == "" || bypassesArchive(req) {
 		return f.next.Serve(ctx, req)
 	}
-	if within := req.Meta.WithinLimit; within != nil && !within(path.Account, archiveName) {
-		return web.NewResponse(http.StatusForbidden) // the archive may hold versions from other containers
+	if !withinLimit(req, path.Account, archiveName) {
+		return web.NewResponse(http.StatusForbidden)
 	}
 	w := &write{filter: f, req: req, version: version, path: path, archive: archiveName, strong: f.policies.IsStrong(settings.PolicyIndex)}
 	switch {
@@ -112,6 +112,12 @@ func (f *filter) serveObject(ctx context.Context, req *web.Request, version stri
 	return w.deleteFromStack(ctx)
 }
 
+// withinLimit reports whether the client may use an archive, which may hold versions from other containers.
+func withinLimit(req *web.Request, account, archive string) bool {
+	within := req.Meta.WithinLimit
+	return within == nil || within(account, archive)
+}
+
 // bypassesArchive reports whether an S3 DELETE is of a version, which a container with an archive cannot have,
 // or comes from a lifecycle rule. Like the expirer's, that one restores nothing.
 func bypassesArchive(req *web.Request) bool {
@@ -120,12 +126,12 @@ func bypassesArchive(req *web.Request) bool {
 }
 
 // archiveOf returns the archive of a container, or "" if it is not versioned.
-func (f *filter) archiveOf(c *info.ContainerInfo) (name string, history bool) {
-	enabled := f.mode == Allowed
+func archiveOf(c *info.ContainerInfo, mode Mode) (name string, history bool) {
+	enabled := mode == Allowed
 	setting := c.Sysmeta["versions-location"]
 	if setting == "" {
 		setting = c.Versions
-		enabled = enabled || f.mode == ByContainer
+		enabled = enabled || mode == ByContainer
 	}
 	if !enabled || setting == "" {
 		return "", false

@@ -8,7 +8,6 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/swift"
-	"apus/impl/swift/effect"
 	"apus/impl/web"
 )
 
@@ -100,5 +99,5 @@ func (k *versionIterator) authorizeOnce(ctx context.Context) *web.Response {
 		return nil
 	}
 	k.authChecked = true
-	return k.authorize(ctx, effect.Read, effect.Hide)
+	return k.authorize(ctx, true)
 }

@@ -30,20 +30,36 @@ func (w *write) archivePath(name string) swift.Path {
 	return swift.Path{Account: w.path.Account, Container: w.archive, Object: name}
 }
 
-// authorize returns a denial unless the client may make its write, with the given effects on the object's archived versions.
-func (w *write) authorize(ctx context.Context, inArchive ...effect.Kind) *web.Response {
+// authorize returns a denial unless the client may make its write, which archives the current version or else restores one.
+func (w *write) authorize(ctx context.Context, restores bool) *web.Response {
 	req := *w.req
-	req.Declared = req.Effects()
-	for _, kind := range inArchive {
-		req.Declared = append(req.Declared, effect.Effect{Kind: kind, On: effect.KeysWith(w.archivePath(prefix(w.path.Object))), Need: effect.Incidental})
-	}
+	req.Declared = append(req.Effects(), effectsOn(w.archive, w.path, restores)...)
 	return w.mover.AuthorizeWrite(ctx, &req)
+}
+
+// effectsOn returns what a write of an object does to its versions in an archive.
+func effectsOn(archive string, object swift.Path, restores bool) []effect.Effect {
+	versions := effect.KeysWith(swift.Path{Account: object.Account, Container: archive, Object: prefix(object.Object)})
+	if restores {
+		return []effect.Effect{{Kind: effect.Read, On: versions, Need: effect.Incidental}, {Kind: effect.Hide, On: versions, Need: effect.Incidental}}
+	}
+	return []effect.Effect{{Kind: effect.Add, On: versions, Need: effect.Incidental}}
+}
+
+// DeleteEffects returns what the DELETE of an object does to the archive of its container, for a filter that authorizes several
+// deletions before the first. ok is false if the client is limited to other containers.
+func DeleteEffects(req *web.Request, container *info.ContainerInfo, object swift.Path) (_ []effect.Effect, ok bool) {
+	archive, history := archiveOf(container, Allowed)
+	if archive == "" {
+		return nil, true
+	}
+	return effectsOn(archive, object, !history), withinLimit(req, object.Account, archive)
 }
 
 // archiveCurrent copies the current version, if any, to the archive. It returns an error
 // response if the client's request must not proceed.
 func (w *write) archiveCurrent(ctx context.Context) *web.Response {
-	if denial := w.authorize(ctx, effect.Add); denial != nil {
+	if denial := w.authorize(ctx, false); denial != nil {
 		return denial
 	}
 	current := w.mover.Open(ctx, w.req, w.version, w.path)
@@ -167,7 +183,7 @@ func (w *write) checkArchivePolicy(ctx context.Context) *web.Response {
 	if have.Status == http.StatusNotFound || have.OK() && w.policies.IsStrong(have.PolicyIndex) {
 		return nil
 	}
-	if denial := w.authorize(ctx, effect.Read, effect.Hide); denial != nil {
+	if denial := w.authorize(ctx, true); denial != nil {
 		return denial
 	}
 	if !have.OK() {
