@@ -10,6 +10,9 @@ func actionsOf(e effect.Effect, bucket Bucket) [2]string {
 	}
 	switch e.Kind {
 	case effect.Read, effect.Refer:
+		if e.On.Part { // it may belong to the current version, or to another
+			return [2]string{"GetObject", "GetObjectVersion"}
+		}
 		return [2]string{ActionName("GetObject", byID)}
 	case effect.List:
 		if e.On.Bucket == "" {
@@ -26,20 +29,22 @@ func actionsOf(e effect.Effect, bucket Bucket) [2]string {
 		}
 		return [2]string{"PutObject"}
 	case effect.Destroy:
-		return [2]string{destruction(e.On, bucket)}
+		return destruction(e.On, bucket)
 	}
 	return [2]string{"PutBucketPolicy"} // an unknown effect may give others access, as a policy does
 }
 
-// destruction returns the action that removes a target for good.
-func destruction(on effect.Target, bucket Bucket) string {
+// destruction returns the actions that remove a target for good.
+func destruction(on effect.Target, bucket Bucket) [2]string {
 	switch {
 	case on.Key == "":
-		return "DeleteBucket"
-	case on.Part:
-		return ActionName("DeleteObject", bucket.Versioned || bucket.Archived)
+		return [2]string{"DeleteBucket"}
+	case !on.Part:
+		return [2]string{ActionName("DeleteObject", bucket.Versioned || on.Version != "")}
+	case bucket.Versioned || bucket.Archived:
+		return [2]string{"DeleteObject", "DeleteObjectVersion"}
 	}
-	return ActionName("DeleteObject", bucket.Versioned || on.Version != "")
+	return [2]string{"DeleteObject"}
 }
 
 // ActionName returns the name of an action on the current object or, with byID, on a version. Some actions have only one name.

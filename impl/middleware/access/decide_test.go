@@ -101,6 +101,7 @@ func TestDecide(t *testing.T) {
 		"a POST is a write":                       {iam("Allow PutObject"), post, state{}, ByPolicy},
 		"a POST destroys a version":               {iam("Allow PutObject"), post, state{bucket: Bucket{Versioned: true}}, NotAllowed},
 		"a part is its object":                    {iam("Allow DeleteObject"), one(effect.Destroy, part), state{}, ByPolicy},
+		"a part may be current":                   {iam("Allow *", "Deny GetObject"), one(effect.Read, part), state{}, Denied},
 		"a part may be archived":                  {iam("Allow DeleteObject"), one(effect.Destroy, part), state{bucket: Bucket{Archived: true}}, NotAllowed},
 		"IAM users need incidental rights":        {iam("Allow PutObject"), expiring, state{}, NotAllowed},
 		"other users do not":                      {user, expiring, state{bucket: bucket("Allow PutObject")}, ByPolicy},

@@ -45,9 +45,7 @@ func (g *Gate) CheckEffects(ctx context.Context, req *web.Request, a Attempt, au
 	}
 	facts := &lookUp{Gate: g, ctx: ctx, req: req, signature: a.Signature, refused: denial != nil}
 	v := facts.decide(a)
-	if !v.Allowed() {
-		req.Meta.Explain(v.Explain())
-	} else if req.CopyOf != nil {
+	if req.Meta.Explain(v.Explain()); v.Allowed() && req.CopyOf != nil {
 		facts.dropCopiedGrants(a.Effects[0].On)
 	}
 	if denial != nil {

@@ -58,7 +58,7 @@ func (v Verdict) Explain() string {
 		return v.refusedBecause(v.Cause)
 	case NotAllowed:
 		if v.Action == "" {
-			return "No ACL gives this client access."
+			return "No bucket policy or ACL gives this client access."
 		} else if v.who.Class == IAM {
 			return v.refusedBecause("no policy allows it")
 		}

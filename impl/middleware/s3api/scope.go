@@ -120,8 +120,10 @@ func (a *authorizer) gate(ctx context.Context, req *web.Request, _ any, authoriz
 	if !a.inScope(req) {
 		return a.decideOutOfScope(ctx, req, reviewed)
 	} else if denial := reviewed(ctx, req); denial != nil {
+		req.Meta.Explain(access.Verdict{Outcome: access.NotAllowed}.Explain())
 		return denial
 	}
+	req.Meta.Explain("") // the proxy asks again, with the container's ACL
 	return a.decideDeclared(ctx, req)
 }
 

@@ -98,9 +98,9 @@ func listing(container swift.Path, query url.Values) []Effect {
 	case objectlock.Versions:
 		return []Effect{{On: e.On}}
 	case objectlock.Parts: // their names reveal the keys of all versions and uploads
-		uploads := e
-		e.Action, uploads.Action = "ListBucketVersions", "ListBucketMultipartUploads"
-		return []Effect{e, uploads}
+		versions, uploads := e, e
+		versions.Action, uploads.Action = "ListBucketVersions", "ListBucketMultipartUploads"
+		return []Effect{e, versions, uploads}
 	}
 	return []Effect{e}
 }

@@ -17,7 +17,7 @@ import (
 // the first sub-request and before any error that reveals the container's settings. The proxy authorizes reads.
 func (o *objectRequest) authorize(ctx context.Context, id string) *web.Response {
 	if id != "" {
-		o.req.Declared = o.effectsOn(effect.TargetOf(o.path).AtVersion(id))
+		o.req.Declared = o.effectsOn(ctx, effect.TargetOf(o.path).AtVersion(id))
 	}
 	if !effect.Writes(o.req.Method) {
 		return nil
@@ -26,7 +26,7 @@ func (o *objectRequest) authorize(ctx context.Context, id string) *web.Response 
 }
 
 // effectsOn returns the effects of a request for a version.
-func (o *objectRequest) effectsOn(version effect.Target) []effect.Effect {
+func (o *objectRequest) effectsOn(ctx context.Context, version effect.Target) []effect.Effect {
 	if key := effect.TargetOf(o.path); key.Part { // its container has no versions, so only null names it
 		return nil
 	}
@@ -37,12 +37,24 @@ func (o *objectRequest) effectsOn(version effect.Target) []effect.Effect {
 	case http.MethodPut: // the version becomes current
 		return []effect.Effect{{Kind: effect.Add, On: version.Current()}, read}
 	case http.MethodDelete:
-		if version.Version == nullVersion && o.hidden != "" && !o.s3() { // Swift deletes whatever is current, even the link to another version
+		if version.Version == nullVersion && !o.s3() && o.mayBeLinked(ctx) { // Swift deletes whatever is current
 			return []effect.Effect{destroy, {Kind: effect.Hide, On: version.Current()}}
 		}
 		return []effect.Effect{destroy}
 	}
 	return nil
+}
+
+// mayBeLinked reports whether the key's current object may be another version than the null version.
+func (o *objectRequest) mayBeLinked(ctx context.Context) bool {
+	if o.hidden == "" {
+		return false
+	}
+	cur, errResp := o.loadCurrent(ctx)
+	if errResp != nil {
+		errResp.Discard()
+	}
+	return errResp != nil || cur.linked
 }
 
 // declareVersionListing declares the effects of a container's GET with the parameter versions.
