@@ -2,10 +2,10 @@ package main
 
 import "strings"
 
-// knownDifference is a test that expects a feature that apus implements to be rejected.
+// knownDifference is a test that expects a feature that apus implements to be rejected, or a bug of Swift that apus does not have.
 type knownDifference struct {
 	test    string // function name, in any class
-	failure string // the assertion that fails against apus
+	failure string // the beginning of the assertion that fails against apus
 	why     string
 }
 
@@ -14,6 +14,7 @@ func knownDifferences() []knownDifference {
 		{"test_bucket_put_object_lock_configuration", "400 != 501", "object lock is implemented, and an empty rule is malformed"},
 		{"test_complete_multi_upload_conditional", "404 != 501", "If-Match is evaluated, and the object does not exist"},
 		{"test_put_object_conditional_requests", "200 != 501", "If-None-Match is evaluated, and the condition holds"},
+		{"test_list_marker_and_version_marker_is_null", "Lists differ: [{'bytes': 8,", "the current version has is_latest, which Swift's bug 2147042 omits"},
 	}
 }
 
@@ -24,8 +25,8 @@ const differs = "differs"
 // other way remains failed.
 func classify(r result) result {
 	for _, p := range knownDifferences() {
-		if r.outcome == "failed" && strings.HasPrefix(r.id, "test/functional/s3api/") &&
-			strings.HasSuffix(r.id, "::"+p.test) && r.reason == "AssertionError: "+p.failure {
+		if r.outcome == "failed" && strings.HasPrefix(r.id, "test/functional/") &&
+			strings.HasSuffix(r.id, "::"+p.test) && strings.HasPrefix(r.reason, "AssertionError: "+p.failure) {
 			return result{differs, r.id, p.why}
 		}
 	}

@@ -12,7 +12,7 @@
 //
 // The last line is a summary: "849 passed, 0 failed, 17 skipped". The exit code is 1 if a test
 // failed or none ran, and 2 if the tests cannot be run. Tests that expect a feature that apus
-// implements to be rejected are listed and counted separately.
+// implements to be rejected, or a bug of Swift, are listed and counted separately.
 package main
 
 import (
