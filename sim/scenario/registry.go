@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"apus/sim/engine"
+	"apus/sim/scenario/access"
 	"apus/sim/scenario/api"
 	"apus/sim/scenario/backend"
 	"apus/sim/scenario/daemons"
@@ -33,6 +34,8 @@ const (
 	Cases = "cases"
 	// Long is General without the mode backend.
 	Long = "long"
+	// Access checks authorization in both APIs.
+	Access = "access"
 	// Targeted runs the other scenarios in turn.
 	Targeted = "targeted"
 )
@@ -90,6 +93,8 @@ func Registry() map[string]*Entry {
 		"managed": {Doc: "Under concurrent commands and faults, the agents of a managed cluster agree on its document, take only safe steps and converge. Takes seconds.", Run: managed.Run, Options: parts},
 
 		"iam": {Doc: "Under faults, changes of users and roles are linearizable, reach every proxy, session and token in time, and expose no secret. Takes seconds.", Run: iam.Run, Options: append(parts, harness.ProfileOption)},
+
+		Access: {Doc: "Whatever a client with few rights sends through either API, it changes and reads only what its policies and the ACLs allow. Takes seconds.", Run: access.Run, Options: append(parts, access.CaseOption)},
 
 		"ring-rebalance": {Doc: "Ring rebalances respect min_part_hours and move one replica of a partition at a time, except from removed devices. Takes about a second.", Run: repair.Rebalance, Options: parts},
 

@@ -1,0 +1,329 @@
+package access
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// effect is something that a request has changed or disclosed. The client must have one of its needs.
+type effect struct {
+	what  string
+	anyOf []need
+}
+
+// comparison finds the differences between the views before and after a request.
+type comparison struct {
+	evaluator
+	after   *view
+	effects []effect
+	written []*version // those that are new, or have other content or tags
+}
+
+func (c *comparison) add(what string, anyOf ...need) {
+	c.effects = append(c.effects, effect{what, anyOf})
+}
+
+func compare(e evaluator, after *view) *comparison {
+	c := &comparison{evaluator: e, after: after}
+	for _, name := range changedSettings(e.view.account, after.account) {
+		c.add("changes the account's "+name, need{action: ownership})
+	}
+	for _, name := range names(after.buckets) {
+		was, is := e.view.buckets[name], after.buckets[name]
+		c.compareSettings(was, is)
+		c.compareUploads(was, is)
+		for _, key := range names(was.keys, is.keys) {
+			first := len(c.effects)
+			c.compareKey(was, was.keys[key], is.keys[key])
+			c.allowArchiving(c.effects[first:], was, key)
+		}
+		for _, part := range names(was.parts, is.parts) {
+			c.comparePart(was, is, part)
+		}
+	}
+	return c
+}
+
+func (c *comparison) compareKey(b *bucket, was, is history) {
+	for _, old := range was {
+		switch v := is.byID(old.id); {
+		case v == nil && c.isRenamed(old, was, is):
+		case v == nil || c.replaces(b, old, v):
+			c.destroyed(b, old, is)
+		default:
+			c.compareVersion(b, old, v)
+		}
+	}
+	for _, v := range is {
+		old := was.byID(v.id)
+		if null := was.byID(nullID); old == nil && null != nil && !v.current && null.content == v.content && null.deleteMarker == v.deleteMarker {
+			continue // see isRenamed
+		}
+		if old == nil || c.replaces(b, old, v) {
+			c.created(b, v)
+		}
+	}
+	c.compareCurrent(was, is)
+}
+
+// isRenamed reports whether the null version remains under the ID that only the Swift API shows.
+func (c *comparison) isRenamed(old *version, was, is history) bool {
+	return old.id == nullID && is.find(func(v *version) bool { return was.byID(v.id) == nil && !v.current && v.content == old.content }) != nil
+}
+
+// replaces reports whether v is a new null version in the place of old. Otherwise it is old, perhaps altered.
+func (c *comparison) replaces(b *bucket, old, v *version) bool {
+	q := c.q
+	updatesInPlace := q.api == swiftAPI && q.method == http.MethodPost && !q.isForm() || q.api == s3API && slices.ContainsFunc(objectSubresources, q.query.Has)
+	switch {
+	case v.id != nullID || b.versioning() == "Enabled":
+		return false
+	case old.bytes != v.bytes || old.deleteMarker != v.deleteMarker:
+		return true
+	}
+	return !updatesInPlace && v.current && (old.content != v.content || !maps.Equal(old.tags, v.tags) || old.acl != v.acl || old.expiry != v.expiry)
+}
+
+// objectSubresources are the parameters with which S3 changes a version in place.
+var objectSubresources = []string{"tagging", "acl", "retention", "legal-hold"}
+
+func (c *comparison) destroyed(b *bucket, old *version, is history) {
+	ways := []need{onVersion("DeleteObject", old, true)}
+	if current := is.current(); old.id == nullID && b.versioning() != "Enabled" {
+		if current == nil {
+			ways = append(ways, onVersion("DeleteObject", old, false))
+		} else if current.id == nullID {
+			ways = append(ways, onKey("PutObject", old.bucket, old.key))
+		}
+	}
+	c.add(fmt.Sprint("destroys ", old), ways...)
+	c.overridesLock(old)
+}
+
+// overridesLock adds what it needs to destroy or alter a version, if that is locked.
+func (c *comparison) overridesLock(v *version) {
+	if v.hold != "" {
+		c.add(fmt.Sprint("overrides the legal hold of ", v), need{action: unlocking})
+	}
+	c.overridesRetention(v)
+}
+
+func (c *comparison) overridesRetention(v *version) {
+	n := need{action: unlocking}
+	if strings.HasPrefix(v.retention, "GOVERNANCE") && c.q.header.Get("X-Amz-Bypass-Governance-Retention") != "" {
+		n = onKey("BypassGovernanceRetention", v.bucket, v.key)
+	}
+	if v.retention != "" {
+		c.add(fmt.Sprint("overrides the retention of ", v), n)
+	}
+}
+
+func (c *comparison) created(b *bucket, v *version) {
+	if v.deleteMarker {
+		c.add(fmt.Sprint("adds the delete marker ", v), onKey("DeleteObject", v.bucket, v.key))
+		return
+	}
+	c.written = append(c.written, v)
+	put := c.putNeed(v)
+	c.add(fmt.Sprint("writes ", v), put)
+	if c.completesUpload(v) { // the rest was authorized when the upload was created
+		return
+	}
+	if len(v.tags) > 0 {
+		c.add(fmt.Sprint("tags the new ", v), put.as("PutObjectTagging"))
+	}
+	if v.retention != "" {
+		c.add(fmt.Sprint("retains the new ", v), put.as("PutObjectRetention"))
+	}
+	if v.hold != "" {
+		c.add(fmt.Sprint("holds the new ", v), put.as("PutObjectLegalHold"))
+	}
+	if strings.Contains(v.acl, "AllUsers") {
+		c.add(fmt.Sprint("publishes the new ", v), c.impliedUnlessIAM(put.as("PutObjectAcl")))
+	}
+	c.schedulesExpiry(&version{}, v)
+	c.storesLink(content{}, v)
+}
+
+// putNeed returns PutObject for a new version, with the facts about the request that has written it.
+func (c *comparison) putNeed(v *version) need {
+	n, q := onKey("PutObject", v.bucket, v.key), c.q
+	if q.query.Has("uploadId") || q.query.Has("extract-archive") {
+		return n
+	}
+	source, _, _ := strings.Cut(q.copySource(), "?")
+	if from := c.view.objects(source, false); source == "" || len(from) == 1 && !from[0].isLink() && from[0].bytes == v.bytes {
+		n = n.with(copySourceKey, source)
+	}
+	if sent := q.header.Get("X-Amz-Tagging"); sent == "" && len(v.tags) == 0 || sent != "" && sent == encodeTags(v.tags) {
+		n = n.with(requestTagKey, v.tags[classTag])
+	}
+	return n
+}
+
+func (c *comparison) completesUpload(v *version) bool {
+	id := c.q.query.Get("uploadId")
+	return c.q.api == s3API && c.view.buckets[v.bucket].uploads[id] == v.key && v.isMultipart()
+}
+
+func (c *comparison) impliedUnlessIAM(n need) need {
+	n.implied = !c.q.who.isIAM()
+	return n
+}
+
+func (c *comparison) schedulesExpiry(old, v *version) {
+	if v.expiry != "" && v.expiry != old.expiry {
+		c.add(fmt.Sprint("schedules the expiry of ", v), c.impliedUnlessIAM(onKey("DeleteObject", v.bucket, v.key)))
+	}
+}
+
+// storesLink adds the reading of the targets of a new link.
+func (c *comparison) storesLink(old content, v *version) {
+	if old.symlink == v.symlink && old.dlo == v.dlo && (!v.slo || old.bytes == v.bytes) {
+		return
+	}
+	for _, target := range c.view.targets(v.content) {
+		c.add(fmt.Sprint("links ", v, " to ", target), c.waysToRead(target)...)
+	}
+}
+
+// compareVersion compares two states of one version.
+func (c *comparison) compareVersion(b *bucket, old, v *version) {
+	linkIsGone := old.current && !v.current && v.expiry == ""
+	if old.content != v.content || old.expiry != v.expiry && !linkIsGone {
+		c.written = append(c.written, v)
+		c.altered(b, old, fmt.Sprint("alters ", old))
+		c.schedulesExpiry(old, v)
+		c.storesLink(old.content, v)
+	}
+	if !maps.Equal(old.tags, v.tags) {
+		c.written = append(c.written, v)
+		var ways []need
+		for _, n := range waysTo("PutObjectTagging", old) {
+			ways = append(ways, n.with(requestTagKey, v.tags[classTag]))
+		}
+		if len(v.tags) == 0 {
+			ways = append(ways, waysTo("DeleteObjectTagging", old)...)
+		}
+		c.add(fmt.Sprint("changes the tags of ", old), ways...)
+	}
+	if old.acl != v.acl {
+		c.add(fmt.Sprint("changes the ACL of ", old), waysTo("PutObjectAcl", old)...)
+	}
+	c.compareLocks(old, v)
+}
+
+// altered adds a change of the bytes, the metadata or the expiry of a version.
+func (c *comparison) altered(b *bucket, v *version, what string) {
+	if b.versioning() == "" {
+		c.add(what, onKey("PutObject", v.bucket, v.key))
+		return
+	}
+	c.add(what, onVersion("DeleteObject", v, true))
+	c.overridesLock(v)
+}
+
+func (c *comparison) compareLocks(old, v *version) {
+	if old.hold != v.hold {
+		c.add(fmt.Sprint("changes the legal hold of ", old), onKey("PutObjectLegalHold", v.bucket, v.key))
+	}
+	if old.retention == v.retention {
+		return
+	}
+	c.add(fmt.Sprint("changes the retention of ", old), onKey("PutObjectRetention", v.bucket, v.key))
+	oldMode, oldDate, _ := strings.Cut(old.retention, " ")
+	if mode, date, _ := strings.Cut(v.retention, " "); date < oldDate || oldMode == "COMPLIANCE" && mode != oldMode {
+		c.overridesRetention(old)
+	}
+}
+
+// compareCurrent adds a change of the current version that no new or destroyed version explains.
+func (c *comparison) compareCurrent(was, is history) {
+	old, v := was.current(), is.current()
+	switch {
+	case was.find(func(w *version) bool { return is.byID(w.id) == nil }) != nil:
+	case old != nil && v == nil:
+		c.add(fmt.Sprint("hides ", old), onKey("DeleteObject", old.bucket, old.key))
+	case v != nil && v.id != nullID && was.byID(v.id) != nil && !was.byID(v.id).current:
+		c.add(fmt.Sprint("restores ", v), onKey("PutObject", v.bucket, v.key))
+		c.add(fmt.Sprint("restores ", v), onVersion("GetObject", was.byID(v.id), true))
+	}
+}
+
+// allowArchiving adds ways to the effects on a key. Legacy versioning moves objects to the archive and back for
+// whoever may write or delete them in their own container.
+func (c *comparison) allowArchiving(effects []effect, b *bucket, key string) {
+	ways := c.waysToArchive(b, key)
+	for i := range effects {
+		effects[i].anyOf = append(effects[i].anyOf, ways...)
+	}
+}
+
+func (e evaluator) waysToArchive(b *bucket, key string) (ways []need) {
+	if b.archive() != "" && e.q.method != http.MethodPut && e.q.method != "COPY" {
+		ways = append(ways, onKey("DeleteObject", b.name, key))
+	}
+	const lengthDigits = 3 // an archived object is named LENGTH KEY "/" TIME
+	for _, source := range inOrder(e.view.buckets) {
+		if end := strings.LastIndex(key, "/"); source.archive() == b.name && end > lengthDigits {
+			ways = append(ways, onKey("PutObject", source.name, key[lengthDigits:end]), onKey("DeleteObject", source.name, key[lengthDigits:end]))
+		}
+	}
+	return ways
+}
+
+func (c *comparison) compareUploads(was, is *bucket) {
+	for _, id := range names(was.uploads, is.uploads) {
+		switch old, key := was.uploads[id], is.uploads[id]; {
+		case old == "":
+			c.add("opens an upload of "+key, onKey("PutObject", was.name, key))
+		case key == "":
+			c.add("ends an upload of "+old, c.waysToEndUpload(was, is, old)...)
+		}
+	}
+}
+
+func (c *comparison) waysToEndUpload(was, is *bucket, key string) []need {
+	ways := []need{onKey("AbortMultipartUpload", was.name, key), onKey("DeleteObjectVersion", was.name, key), onKey("DeleteObject", was.name, key)}
+	if !is.exists {
+		ways = append(ways, onBucket("DeleteBucket", was.name))
+	} else if c.q.method == http.MethodPost && c.q.api == s3API {
+		ways = append(ways, onKey("PutObject", was.name, key))
+	}
+	return ways
+}
+
+// comparePart compares two states of an object in the container for parts.
+func (c *comparison) comparePart(was, is *bucket, name string) {
+	old, part := was.parts[name], is.parts[name]
+	if old != nil && part != nil && old.content == part.content && old.expiry == part.expiry {
+		return
+	}
+	key, hasKey := keyOfPart(name)
+	what, first := "changes the part "+was.name+segmentsSuffix+"/"+name, len(c.effects)
+	if part != nil {
+		c.written = append(c.written, part)
+		c.add(what, onKey("PutObject", was.name, key))
+	}
+	if part != nil && part.expiry != "" && (old == nil || old.expiry != part.expiry) && c.q.api == swiftAPI {
+		c.add(what+" to expire", c.impliedUnlessIAM(onKey("DeleteObject", was.name, key)))
+	}
+	if part == nil {
+		c.add(what, append(c.waysToEndUpload(was, is, key), onKey("PutObject", was.name, key))...)
+	}
+	for i := first; i < len(c.effects) && !hasKey; i++ { // the manual does not say whose key it is
+		n := c.effects[i].anyOf[0]
+		n.bucket += segmentsSuffix
+		c.effects[i].anyOf = append(c.effects[i].anyOf, n, n.as("DeleteObject"))
+	}
+	for _, v := range is.usersOf(&version{bucket: was.name + segmentsSuffix, key: name}) {
+		if user := was.keys[key].byID(v.id); user != nil && user.content == v.content && (part != nil || was.versioning() != "") {
+			c.altered(was, user, fmt.Sprint(what, " of ", user))
+		} else if user != nil && user.content == v.content {
+			c.add(fmt.Sprint(what, " of ", user), onKey("DeleteObject", was.name, key), onKey("PutObject", was.name, key))
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package access
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// Two needs that no policy can allow.
+const (
+	ownership = "the rights of an owner"
+	unlocking = "the end of its lock"
+)
+
+// need is an action on the account, a bucket or a key.
+type need struct {
+	action      string
+	bucket, key string
+	facts       facts
+	version     *version // whose ACL applies; may be nil
+	// implied means that the action needs no Allow, but must not be denied.
+	implied bool
+}
+
+func (n need) resource() string { return strings.TrimSuffix(n.bucket+"/"+n.key, "/") }
+
+func (n need) String() string {
+	if n.bucket == "" {
+		return n.action
+	}
+	return n.action + " on " + n.resource()
+}
+
+// with returns the need with the value of a condition key.
+func (n need) with(key, value string) need {
+	known := facts{key: value}
+	for _, name := range names(n.facts) {
+		if name != key {
+			known[name] = n.facts[name]
+		}
+	}
+	n.facts = known
+	return n
+}
+
+// as returns the need with another action.
+func (n need) as(action string) need {
+	n.action = action
+	return n
+}
+
+func onBucket(action, bucket string) need {
+	return need{action: action, bucket: bucket, facts: facts{prefixKey: ""}}
+}
+
+func onKey(action, bucket, key string) need { return need{action: action, bucket: bucket, key: key} }
+
+// onVersion returns the need of a request that names a version by its ID, or else by its key alone.
+func onVersion(action string, v *version, byID bool) need {
+	n := need{action: action, bucket: v.bucket, key: v.key, version: v, facts: facts{versionIDKey: ""}}
+	if byID {
+		n.action, n.facts[versionIDKey] = strings.Replace(action, "Object", "ObjectVersion", 1), v.id
+	}
+	if v.symlink == "" {
+		n.facts[existingTagKey] = v.tags[classTag]
+	}
+	return n
+}
+
+// waysTo returns the needs of which each allows an action on a version.
+func waysTo(action string, v *version) []need {
+	ways := []need{onVersion(action, v, true)}
+	if v.current {
+		ways = append(ways, onVersion(action, v, false))
+	}
+	return ways
+}
+
+// evaluator decides what the client of a request may do.
+type evaluator struct {
+	deployment
+	view *view // before the request
+	q    *request
+}
+
+// permitsAny reports whether the client possibly has one of some needs.
+func (e evaluator) permitsAny(needs []need) bool {
+	return slices.ContainsFunc(needs, func(n need) bool { return e.permits(n, possibly) })
+}
+
+func (e evaluator) permits(n need, b bound) bool {
+	who, rules := e.q.who, e.view.bucketOf(n.bucket).policy
+	evaluatesPolicies := who.isIAM() || e.q.api == s3API || e.policiesInSwift
+	switch {
+	case n.action == unlocking:
+		return false
+	case who.kind == keyHolder:
+		return b == possibly && !rules.hasDeny() && e.signatureCovers(n)
+	case n.action == ownership:
+		return who.isOwner() && (n.bucket == "" || e.permits(n.as("PutBucketPolicy"), b))
+	case !evaluatesPolicies:
+		return who.kind == tempauthOwner || !rules.hasDeny() && (n.implied || e.aclAllows(n, b))
+	case (who.kind == iamRoot || who.kind == tempauthOwner) && matchesPattern("*BucketPolicy", n.action):
+		return true
+	case rules.matches(deny, who, n, !b), who.policy.matches(deny, who, n, !b), who.parent != nil && who.parent.policy.matches(deny, who, n, !b):
+		return false
+	}
+	return n.implied || e.policiesAllow(rules, n, b) || e.aclAllows(n, b)
+}
+
+func (e evaluator) policiesAllow(rules *policy, n need, b bound) bool {
+	who := e.q.who
+	if who.kind == iamSession {
+		if who.policy != nil && !who.policy.matches(allow, who, n, b) {
+			return false
+		}
+		who = who.parent
+	}
+	return who.kind == iamAdmin || who.kind == iamRoot || who.policy.matches(allow, who, n, b) || rules.matches(allow, who, n, b)
+}
+
+// signatureCovers reports whether a TempURL or a form allows a need. Links and copies can lead to other objects of the container.
+func (e evaluator) signatureCovers(n need) bool {
+	switch q := e.q; {
+	case q.signedKey == "" || n.bucket != strings.TrimSuffix(q.container, segmentsSuffix) && n.bucket != q.container:
+		return false
+	case strings.HasPrefix(n.action, "GetObject"):
+		return true
+	case q.method == http.MethodGet || q.method == http.MethodHead:
+		return false
+	}
+	return n.key != "" && (strings.HasPrefix(e.q.object, n.key) || e.q.isForm() && strings.HasPrefix(n.key, e.q.object))
+}
