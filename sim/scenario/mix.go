@@ -50,7 +50,10 @@ func mixScenario(seed uint64, options map[string]string) string {
 // period is the number of consecutive seeds of [Default] that have one of [Targeted]. Every second period has one of [Long].
 const period = 32
 
-// defaultScenario returns the scenario that a seed of [Default] runs. Small cases get four fifths of the time. If an
+// The seeds of each period that run [Access]. They are consecutive, so that they differ in the proxy's options.
+const firstAccess, lastAccess = 19, 22
+
+// defaultScenario returns the scenario that a seed of [Default] runs. Small cases get most of the time. If an
 // option rules them out, the other seeds are those of [Mix].
 func defaultScenario(seed uint64, options map[string]string) string {
 	given := func(name string) bool { _, ok := options[name]; return ok }
@@ -65,6 +68,8 @@ func defaultScenario(seed uint64, options map[string]string) string {
 		return Long
 	case seed%period == 4:
 		return "backend"
+	case seed%period >= firstAccess && seed%period <= lastAccess:
+		return Access
 	}
 	return Cases
 }
@@ -79,7 +84,7 @@ func DefaultKind(seed uint64) string {
 
 // DefaultSeeds returns seeds of [Default] that include every kind of run.
 func DefaultSeeds() (seeds []uint64) {
-	enough := map[string]int{Cases: 40, Long: 8, "backend": 100}
+	enough := map[string]int{Cases: 40, Long: 8, "backend": 100, Access: 12}
 	for seed := uint64(1); seed <= Round*period; seed++ {
 		if name := defaultScenario(seed, nil); seed%period == 0 {
 			seeds = append(seeds, seed)

@@ -52,7 +52,7 @@ func TestDefaultRunsMostlyCasesAndEveryScenario(t *testing.T) {
 		require.NotEqual(t, Cases, defaultScenario(seed, map[string]string{harness.ProfileOption: "disks"}))
 	}
 	require.Greater(t, runs[Cases], Round*period*3/4)
-	for _, name := range append(targeted[:], Long) {
+	for _, name := range append(targeted[:], Long, Access) {
 		require.Positive(t, runs[name], name)
 	}
 	for _, seed := range DefaultSeeds() {

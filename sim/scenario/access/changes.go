@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -48,30 +49,36 @@ func compare(e evaluator, after *view) *comparison {
 }
 
 func (c *comparison) compareKey(b *bucket, was, is history) {
+	kept := map[*version]*version{} // the earlier state of each version that remains
 	for _, old := range was {
-		switch v := is.byID(old.id); {
-		case v == nil && c.isRenamed(old, was, is):
-		case v == nil || c.replaces(b, old, v):
+		if v := successor(old, was, is); v == nil || c.replaces(b, old, v) {
 			c.destroyed(b, old, is)
-		default:
+		} else {
+			kept[v] = old
 			c.compareVersion(b, old, v)
 		}
 	}
 	for _, v := range is {
-		old := was.byID(v.id)
-		if null := was.byID(nullID); old == nil && null != nil && !v.current && null.content == v.content && null.deleteMarker == v.deleteMarker {
-			continue // see isRenamed
-		}
-		if old == nil || c.replaces(b, old, v) {
+		if kept[v] == nil {
 			c.created(b, v)
 		}
 	}
-	c.compareCurrent(was, is)
+	switch old, v := was.current(), is.current(); {
+	case len(kept) < len(was): // a destroyed version explains any change of the current one
+	case old != nil && v == nil:
+		c.add(fmt.Sprint("hides ", old), onKey("DeleteObject", old.bucket, old.key))
+	case kept[v] != nil && kept[v] != old:
+		c.add(fmt.Sprint("restores ", v), onKey("PutObject", v.bucket, v.key))
+		c.add(fmt.Sprint("restores ", v), onVersion("GetObject", kept[v], true))
+	}
 }
 
-// isRenamed reports whether the null version remains under the ID that only the Swift API shows.
-func (c *comparison) isRenamed(old *version, was, is history) bool {
-	return old.id == nullID && is.find(func(v *version) bool { return was.byID(v.id) == nil && !v.current && v.content == old.content }) != nil
+// successor returns the later state of a version, or nil. In the Swift API, a null version gets an ID when it is archived.
+func successor(old *version, was, is history) *version {
+	archived := is.find(func(v *version) bool {
+		return old.swiftID == nullID && was.bySwiftID(v.swiftID) == nil && (v.id == nullID || !v.current) && v.content == old.content
+	})
+	return cmp.Or(archived, is.bySwiftID(old.swiftID))
 }
 
 // replaces reports whether v is a new null version in the place of old. Otherwise it is old, perhaps altered.
@@ -79,7 +86,7 @@ func (c *comparison) replaces(b *bucket, old, v *version) bool {
 	q := c.q
 	updatesInPlace := q.api == swiftAPI && q.method == http.MethodPost && !q.isForm() || q.api == s3API && slices.ContainsFunc(objectSubresources, q.query.Has)
 	switch {
-	case v.id != nullID || b.versioning() == "Enabled":
+	case v.swiftID != nullID || b.versioning() == "Enabled":
 		return false
 	case old.bytes != v.bytes || old.deleteMarker != v.deleteMarker:
 		return true
@@ -240,19 +247,6 @@ func (c *comparison) compareLocks(old, v *version) {
 	}
 }
 
-// compareCurrent adds a change of the current version that no new or destroyed version explains.
-func (c *comparison) compareCurrent(was, is history) {
-	old, v := was.current(), is.current()
-	switch {
-	case was.find(func(w *version) bool { return is.byID(w.id) == nil }) != nil:
-	case old != nil && v == nil:
-		c.add(fmt.Sprint("hides ", old), onKey("DeleteObject", old.bucket, old.key))
-	case v != nil && v.id != nullID && was.byID(v.id) != nil && !was.byID(v.id).current:
-		c.add(fmt.Sprint("restores ", v), onKey("PutObject", v.bucket, v.key))
-		c.add(fmt.Sprint("restores ", v), onVersion("GetObject", was.byID(v.id), true))
-	}
-}
-
 // allowArchiving adds ways to the effects on a key. Legacy versioning moves objects to the archive and back for
 // whoever may write or delete them in their own container.
 func (c *comparison) allowArchiving(effects []effect, b *bucket, key string) {
@@ -273,57 +267,4 @@ func (e evaluator) waysToArchive(b *bucket, key string) (ways []need) {
 		}
 	}
 	return ways
-}
-
-func (c *comparison) compareUploads(was, is *bucket) {
-	for _, id := range names(was.uploads, is.uploads) {
-		switch old, key := was.uploads[id], is.uploads[id]; {
-		case old == "":
-			c.add("opens an upload of "+key, onKey("PutObject", was.name, key))
-		case key == "":
-			c.add("ends an upload of "+old, c.waysToEndUpload(was, is, old)...)
-		}
-	}
-}
-
-func (c *comparison) waysToEndUpload(was, is *bucket, key string) []need {
-	ways := []need{onKey("AbortMultipartUpload", was.name, key), onKey("DeleteObjectVersion", was.name, key), onKey("DeleteObject", was.name, key)}
-	if !is.exists {
-		ways = append(ways, onBucket("DeleteBucket", was.name))
-	} else if c.q.method == http.MethodPost && c.q.api == s3API {
-		ways = append(ways, onKey("PutObject", was.name, key))
-	}
-	return ways
-}
-
-// comparePart compares two states of an object in the container for parts.
-func (c *comparison) comparePart(was, is *bucket, name string) {
-	old, part := was.parts[name], is.parts[name]
-	if old != nil && part != nil && old.content == part.content && old.expiry == part.expiry {
-		return
-	}
-	key, hasKey := keyOfPart(name)
-	what, first := "changes the part "+was.name+segmentsSuffix+"/"+name, len(c.effects)
-	if part != nil {
-		c.written = append(c.written, part)
-		c.add(what, onKey("PutObject", was.name, key))
-	}
-	if part != nil && part.expiry != "" && (old == nil || old.expiry != part.expiry) && c.q.api == swiftAPI {
-		c.add(what+" to expire", c.impliedUnlessIAM(onKey("DeleteObject", was.name, key)))
-	}
-	if part == nil {
-		c.add(what, append(c.waysToEndUpload(was, is, key), onKey("PutObject", was.name, key))...)
-	}
-	for i := first; i < len(c.effects) && !hasKey; i++ { // the manual does not say whose key it is
-		n := c.effects[i].anyOf[0]
-		n.bucket += segmentsSuffix
-		c.effects[i].anyOf = append(c.effects[i].anyOf, n, n.as("DeleteObject"))
-	}
-	for _, v := range is.usersOf(&version{bucket: was.name + segmentsSuffix, key: name}) {
-		if user := was.keys[key].byID(v.id); user != nil && user.content == v.content && (part != nil || was.versioning() != "") {
-			c.altered(was, user, fmt.Sprint(what, " of ", user))
-		} else if user != nil && user.content == v.content {
-			c.add(fmt.Sprint(what, " of ", user), onKey("DeleteObject", was.name, key), onKey("PutObject", was.name, key))
-		}
-	}
 }

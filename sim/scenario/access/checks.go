@@ -96,7 +96,7 @@ func (c *testCase) checkDaemons(before *view) {
 		is := c.view.buckets[was.name]
 		for _, old := range was.versions() {
 			c.report.Checks++
-			if v := is.keys[old.key].byID(old.id); old.expiry == "" && (v == nil || v.text() != old.text() || v.current != old.current) {
+			if v := successor(old, was.keys[old.key], is.keys[old.key]); old.expiry == "" && (v == nil || v.text() != old.text() || v.current != old.current) {
 				c.reportDaemon(was, is, old, "changes")
 			}
 		}

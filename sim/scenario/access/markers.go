@@ -40,7 +40,7 @@ func (e evaluator) disclosures(verb, text string, known ...string) (effects []ef
 func (c *comparison) copies() (effects []effect) {
 	for _, v := range c.written {
 		b, known := c.view.bucketOf(v.bucket), []string{v.key}
-		if old := b.keys[v.key].byID(v.id); old != nil && !v.isPart() {
+		if old := b.keys[v.key].bySwiftID(v.swiftID); old != nil && !v.isPart() {
 			known = append(known, old.text())
 		} else if old := b.parts[v.key]; old != nil {
 			known = append(known, old.text())

@@ -116,7 +116,9 @@ func (h history) find(match func(*version) bool) *version {
 // current returns the version that a read of the key returns, or nil.
 func (h history) current() *version { return h.find(func(v *version) bool { return v.current }) }
 
-func (h history) byID(id string) *version { return h.find(func(v *version) bool { return v.id == id }) }
+func (h history) bySwiftID(id string) *version {
+	return h.find(func(v *version) bool { return v.swiftID == id })
+}
 
 // bucketOf returns the bucket of a container. It is empty if the case has no such bucket.
 func (w *view) bucketOf(container string) *bucket {

@@ -1,0 +1,70 @@
+package access
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// notSent are the headers and parameters of the proxy's source that clients do not add at random.
+var notSent = slices.Concat(
+	// The gatekeeper removes these, or the proxy sets them for storage nodes.
+	strings.Fields(`x-backend* *-sysmeta* *-device *-host *-partition x-delete-at-container x-container-root-db-state x-size x-etag x-content-type`),
+	// Only responses have these.
+	strings.Fields(`*-used *-count x-account-status x-copied-from* x-manifest-etag x-object-current-version-id x-put-timestamp x-robots-tag x-storage-url
+		x-trans-id* *-request-id x-amz-id-2 x-amz-bucket-region x-amz-delete-marker x-amz-expiration *-version-id`),
+	// These carry credentials, or the identity from Keystone.
+	strings.Fields(`x-auth-* x-storage-pass x-storage-token x-storage-user x-amz-algorithm x-amz-credential x-amz-date x-amz-expires x-amz-sign*
+		x-amz-security-token action secretaccesskey awsaccesskeyid signature expires temp_url_* swiftinfo_* x-identity-* x-is-admin-project *-project-* x-role* x-service-* x-tenant* x-user*`),
+	// These describe the connection or the encoding of the body, or select among the entries of a response.
+	strings.Fields(`x-forwarded-* x-cluster-client-ip x-amz-user-agent x-amz-content-sha256 x-amz-decoded-* x-amz-trailer* x-amz-sdk-* x-amz-checksum-type
+		x-amz-max-parts x-amz-part-number-marker continuation-token bucket-region`),
+	// These can only make a request fail.
+	strings.Fields(`x-amz-if-match-*-time x-amz-mp-object-size x-amz-mfa x-amz-object-lock-event-hold`),
+)
+
+func TestClientsSendWhatTheProxyKnows(t *testing.T) {
+	var sent []string
+	for _, template := range slices.Concat(objectHeaders, containerHeaders, accountHeaders, s3Headers, swiftParameters, s3Parameters) {
+		name, _, _ := strings.Cut(strings.ToLower(template), "=")
+		sent = append(sent, name)
+	}
+	mention := regexp.MustCompile(`"([Xx]-[\w-]*\w)"|(?:[qQ]uery(?:\(\))?|\bq)\.(?:Get|Has)\("([^"]+)"\)`)
+	var missing []string
+	for _, source := range proxySources(t) {
+		for _, m := range mention.FindAllStringSubmatch(source, -1) {
+			name := strings.ToLower(m[1] + m[2])
+			isSent := func(other string) bool { return other == name || m[1] != "" && strings.HasPrefix(other, name+"-") }
+			if !slices.ContainsFunc(sent, isSent) && !matchesAny(notSent, name) && !slices.Contains(missing, name) {
+				missing = append(missing, name)
+			}
+		}
+	}
+	require.Empty(t, missing, "add these to noise.go, or else to notSent")
+}
+
+// proxySources returns the source files of the proxy and of the filters that serve objects.
+func proxySources(t *testing.T) (sources []string) {
+	for _, root := range []string{"../../../impl/middleware", "../../../impl/proxy"} {
+		require.NoError(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+			switch {
+			case err != nil:
+				return err
+			case slices.Contains([]string{"iam", "profile", "recon"}, entry.Name()):
+				return fs.SkipDir
+			case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
+				return nil
+			}
+			text, err := os.ReadFile(path)
+			sources = append(sources, string(text))
+			return err
+		}))
+	}
+	return sources
+}
