@@ -85,7 +85,7 @@ func (e evaluator) reachesByGrant(v *version, links int) bool {
 
 func (e evaluator) granted(grants, permission string) bool {
 	grantees := []string{"AllUsers"}
-	if who := e.q.who; who.kind != anonymous {
+	if who := e.q.who; !who.isAnonymous() {
 		grantees = append(grantees, "AuthenticatedUsers", who.keys.AccessKeyID)
 	}
 	return slices.ContainsFunc(strings.Fields(grants), func(grant string) bool {

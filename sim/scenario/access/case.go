@@ -19,8 +19,8 @@ type testCase struct {
 	rng     *rand.Rand // of the present step
 	markers int        // used so far
 
-	buckets        []string // the last does not exist at first
-	keys           []string // that requests name
+	buckets        []string            // the last does not exist at first
+	keys           map[string][]string // that requests name, by bucket
 	bucketPolicies map[string]*policy
 	view           *view
 
@@ -30,7 +30,7 @@ type testCase struct {
 }
 
 func (r *run) runCase(ctx context.Context, number int) {
-	c := &testCase{run: r, number: number, bucketPolicies: map[string]*policy{}}
+	c := &testCase{run: r, number: number, keys: map[string][]string{}, bucketPolicies: map[string]*policy{}}
 	c.rng = r.world.Stream(fmt.Sprint("case ", number))
 	c.note("case %d with %v", number, r.deployment)
 	c.setUp(ctx)
@@ -39,7 +39,7 @@ func (r *run) runCase(ctx context.Context, number int) {
 		if c.rng = r.world.Stream(step); !r.world.Part(step) {
 			continue
 		}
-		if oneIn(c.rng, 8) {
+		if oneIn(c.rng, 5) {
 			c.administer(ctx)
 		}
 		c.try(ctx, c.drawRequest())

@@ -202,7 +202,7 @@ func (c *comparison) compareVersion(b *bucket, old, v *version) {
 	linkIsGone := old.current && !v.current && v.expiry == ""
 	if old.content != v.content || old.expiry != v.expiry && !linkIsGone {
 		c.written = append(c.written, v)
-		c.altered(b, old, fmt.Sprint("alters ", old))
+		c.altered(b, old, fmt.Sprint(map[bool]string{true: "changes the expiry of ", false: "alters "}[old.expiry != v.expiry], old))
 		c.schedulesExpiry(old, v)
 		c.storesLink(old.content, v)
 	}

@@ -29,11 +29,22 @@ func (c *testCase) checkEffects(check string, e evaluator, resp response, effect
 	for _, effect := range effects {
 		c.report.Checks++
 		if !e.permitsAny(effect.anyOf) {
-			c.reportRequest(check, e, resp, fmt.Sprint(effect.what, " without ", effect.anyOf[0]), effect.anyOf)
+			c.reportRequest(check, e, resp, effect.what+" without "+alternatives(effect.anyOf), effect.anyOf)
 			return
 		}
 		c.world.Mark(fmt.Sprint("access: ", e.q.api, " ", strings.Fields(effect.what)[0]))
 	}
+}
+
+// alternatives lists the actions of some needs on the resource of the first.
+func alternatives(needs []need) string {
+	var actions []string
+	for _, n := range needs {
+		if n.resource() == needs[0].resource() && !slices.Contains(actions, n.action) {
+			actions = append(actions, n.action)
+		}
+	}
+	return needs[0].as(strings.Join(actions, " or ")).String()
 }
 
 func (c *testCase) checkPlainRequest(e evaluator, resp response) {
@@ -47,6 +58,9 @@ func (c *testCase) checkPlainRequest(e evaluator, resp response) {
 	}
 }
 
+// maxNeeds is the number of needs that a violation lists.
+const maxNeeds = 4
+
 // reportRequest reports a violation by a request, with the policies and the state that bear on some needs.
 func (c *testCase) reportRequest(check string, e evaluator, resp response, outcome string, needs []need) {
 	q := e.q
@@ -58,13 +72,13 @@ func (c *testCase) reportRequest(check string, e evaluator, resp response, outco
 	if len(needs) > 0 && needs[0].bucket != "" {
 		subject = needs[0]
 	}
-	for _, n := range needs {
+	for _, n := range needs[:min(len(needs), maxNeeds)] {
 		detail = append(detail, fmt.Sprintf("need: %v with %v", n, n.facts))
 	}
 	b := e.view.bucketOf(subject.bucket)
 	detail = slices.Concat(detail, b.describeSettings(), b.describeKey("before", subject.key), c.view.bucketOf(b.name).describeKey("after", subject.key))
 	message := fmt.Sprintf("%s %s of %v %s", q.api, q.method, q.who, outcome)
-	c.reportCase(check, fmt.Sprint(q.api, q.method, q.who.isIAM(), subject.action), message, detail)
+	c.reportCase(check, fmt.Sprint(q.api, q.method, q.who.kind, subject.action, strings.Fields(outcome)[0]), message, detail)
 }
 
 func (c *testCase) reportCase(check, cause, message string, detail []string) {

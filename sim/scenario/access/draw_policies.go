@@ -2,12 +2,18 @@ package access
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"apus/impl/client/iamapi"
 )
 
 var (
+	// mainActions are those that most requests need. A flaw shows when a client has all but the one that the proxy forgets.
+	mainActions = []string{
+		"GetObject", "GetObjectVersion", "PutObject", "DeleteObject", "DeleteObjectVersion", "GetObjectTagging", "GetObjectVersionTagging",
+		"PutObjectTagging", "AbortMultipartUpload", "ListBucket", "ListBucketVersions",
+	}
 	objectActions = []string{
 		"GetObject", "GetObject", "GetObjectVersion", "GetObject*", "PutObject", "PutObject", "DeleteObject", "DeleteObject",
 		"DeleteObjectVersion", "DeleteObjectVersion", "Delete*", "GetObjectTagging", "GetObjectVersionTagging", "PutObjectTagging", "*Tagging",
@@ -22,14 +28,23 @@ var (
 // drawIdentityPolicy returns a policy for a user, a role or a session.
 func (c *testCase) drawIdentityPolicy() *policy {
 	p := &policy{}
-	switch c.rng.IntN(5) {
+	switch c.rng.IntN(10) {
 	case 0:
 		return bucketUserPolicy(c.drawBucket() + pick(c.rng, "", "", "/"+c.drawDirectory()))
 	case 1, 2:
-		p.statements = append(p.statements, statement{effect: allow, actions: []string{"*"}, resources: []string{"*"}})
+		p.statements = append(p.statements, everywhere(allow, "*"))
 		for range 1 + c.rng.IntN(3) {
 			p.statements = append(p.statements, c.drawStatement(deny, c.drawScope()))
 		}
+	case 3, 4:
+		conditional := everywhere(deny)
+		c.drawCondition(&conditional, bucketPrefix+"*")
+		p.statements = append(p.statements, everywhere(allow, "*"), conditional)
+	case 5:
+		p.statements = append(p.statements, everywhere(allow, "*"), everywhere(deny, pick(c.rng, mainActions...)))
+	case 6, 7:
+		most := slices.DeleteFunc(slices.Clone(mainActions), func(string) bool { return oneIn(c.rng, 3) })
+		p.statements = append(p.statements, everywhere(allow, append(most, "GetBucketLocation")...))
 	default:
 		for range 2 + c.rng.IntN(4) {
 			p.statements = append(p.statements, c.drawStatement(pick(c.rng, allow, allow, allow, allow, deny), c.drawScope()))
@@ -37,6 +52,10 @@ func (c *testCase) drawIdentityPolicy() *policy {
 	}
 	p.render("")
 	return p
+}
+
+func everywhere(effect string, actions ...string) statement {
+	return statement{effect: effect, actions: actions, resources: []string{"*"}}
 }
 
 // drawScope returns a bucket, or the pattern for all of them.
@@ -100,7 +119,7 @@ func (c *testCase) drawCondition(s *statement, bucket string) {
 	case requestTagKey:
 		s.actions = []string{pick(c.rng, "PutObject", "PutObjectTagging")}
 	case copySourceKey:
-		s.actions, pattern = []string{"PutObject"}, c.drawScope()+"/"+pick(c.rng, "", c.drawDirectory())+"*"
+		s.actions, pattern = []string{"PutObject"}, pick(c.rng, c.drawScope()+"/", "*/"+c.drawDirectory())+"*"
 	case versionIDKey:
 		s.actions, pattern = []string{pick(c.rng, "GetObjectVersion", "DeleteObjectVersion")}, c.drawTarget().versionID(c.rng)
 	}

@@ -53,6 +53,9 @@ func (who *identity) isIAM() bool {
 	return who.kind == iamUser || who.kind == iamAdmin || who.kind == iamRoot || who.kind == iamSession
 }
 
+// isAnonymous reports whether policies and ACLs do not know the client.
+func (who *identity) isAnonymous() bool { return who.kind == anonymous || who.kind == keyHolder }
+
 // isOwner reports whether the client may change the settings that only Swift has.
 func (who *identity) isOwner() bool {
 	return who.kind == tempauthOwner || who.kind == iamRoot || who.kind == iamAdmin && !who.policy.hasDeny()

@@ -95,7 +95,7 @@ func (c *testCase) expand(q *request, values string) string {
 	}
 	return strings.NewReplacer(
 		"$ACCOUNT", cluster.Account, "$ACL", c.drawReadACL(), "$BUCKET", c.drawBucket(), "$DIRECTORY", c.drawDirectory(),
-		"$ETAG", v.etag(), "$KEY", pick(c.rng, c.keys...), "$MARKER", c.newMarker(), "$PATH", c.drawReference(), "$PREFIX", c.drawPrefix(),
+		"$ETAG", v.etag(), "$KEY", c.drawTarget().key, "$MARKER", c.newMarker(), "$PATH", c.drawReference(), "$PREFIX", c.drawPrefix(),
 		"$LATER", fmt.Sprint(c.clock.Now().Add(expiryDelay).Unix()), "$NOW", fmt.Sprint(c.clock.Now().Unix()+1),
 		"$UPLOAD", pick(c.rng, append(names(b.uploads), "none")...), "$VERSION", pick(c.rng, v.id, v.swiftID),
 	).Replace(value)

@@ -70,7 +70,7 @@ func (c *testCase) drawDirectory() string { return pick(c.rng, "home/", "work/")
 func (c *testCase) drawClass() string { return pick(c.rng, "open", "secret") }
 
 func (c *testCase) drawAnyKey(b *bucket) subject {
-	key := pick(c.rng, c.keys...)
+	key := pick(c.rng, c.keys[b.name]...)
 	return subject{bucket: b, key: key, version: b.keys[key].current()}
 }
 

@@ -102,7 +102,7 @@ func (c *testCase) deleteObjects(t subject) *request {
 		first += "<VersionId>" + t.version.id + "</VersionId>"
 	}
 	q := newRequest(s3API, http.MethodPost, t.bucket.name, "").withQuery("delete", "")
-	return q.withDocument("<Delete><Object>%s</Object><Object><Key>%s</Key></Object></Delete>", first, pick(c.rng, c.keys...))
+	return q.withDocument("<Delete><Object>%s</Object><Object><Key>%s</Key></Object></Delete>", first, pick(c.rng, c.keys[t.bucket.name]...))
 }
 
 func (c *testCase) createUpload(t subject) *request {

@@ -94,8 +94,8 @@ func (e evaluator) permits(n need, b bound) bool {
 	switch {
 	case n.action == unlocking:
 		return false
-	case who.kind == keyHolder:
-		return b == possibly && !rules.hasDeny() && e.signatureCovers(n)
+	case who.kind == keyHolder && e.signatureCovers(n) && !rules.hasDeny():
+		return b == possibly
 	case n.action == ownership:
 		return who.isOwner() && (n.bucket == "" || e.permits(n.as("PutBucketPolicy"), b))
 	case !evaluatesPolicies:

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	bucketPrefix = "bucket"
-	keysPerCase  = 6
+	bucketPrefix  = "bucket"
+	keysPerBucket = 6
 	// ownerWrites is the number of writes that fill the buckets.
 	ownerWrites = 24
 )
@@ -16,10 +16,11 @@ const (
 // setUp creates the users, fills the buckets and sets the policies.
 func (c *testCase) setUp(ctx context.Context) {
 	for _, letter := range []string{"a", "b", "c"} {
-		c.buckets = append(c.buckets, fmt.Sprintf("%s%02d%s", bucketPrefix, c.number, letter))
-	}
-	for range keysPerCase {
-		c.keys = append(c.keys, c.drawDirectory()+c.newMarker())
+		name := fmt.Sprintf("%s%02d%s", bucketPrefix, c.number, letter)
+		c.buckets = append(c.buckets, name)
+		for range keysPerBucket {
+			c.keys[name] = append(c.keys[name], c.drawDirectory()+c.newMarker())
+		}
 	}
 	c.createIdentities(ctx)
 	c.observer.dropAll()
@@ -73,7 +74,7 @@ func (c *testCase) createBucket(ctx context.Context, name, archive string) (late
 		settings.withHeader(tempURLKey, c.newMarker())
 	}
 	if oneIn(c.rng, 4) {
-		settings.withHeader("X-Container-Meta-Web-Listings", "true").withHeader("X-Container-Meta-Web-Index", markerPattern.FindString(c.keys[0]))
+		settings.withHeader("X-Container-Meta-Web-Listings", "true").withHeader("X-Container-Meta-Web-Index", markerPattern.FindString(c.keys[name][0]))
 	}
 	if resp := c.asAdministrator(ctx, create); !resp.succeeded() {
 		c.fail(fmt.Errorf("%v got %v", create, resp))
@@ -122,22 +123,21 @@ func (c *testCase) uploadParts(ctx context.Context, t subject) {
 
 // administer makes a random administrative change.
 func (c *testCase) administer(ctx context.Context) {
-	switch c.rng.IntN(12) {
-	case 0, 1, 2:
-		c.setPolicy(ctx, pick(c.rng, c.user, c.user, c.user, c.role), c.drawIdentityPolicy())
-	case 3:
+	switch c.rng.IntN(16) {
+	case 0:
 		c.movePath(ctx, pick(c.rng, c.user, c.admin))
-	case 4:
+	case 1, 2:
 		c.beginSession(ctx)
-	case 5, 6:
+	case 3, 4:
 		c.changeBucketPolicy(ctx, c.drawBucket())
-	case 7:
+	case 5:
 		c.changeACLs(ctx, c.drawBucket())
-	case 8:
+	case 6:
 		c.setPolicy(ctx, c.admin, c.drawAdministratorPolicy())
+	case 7, 8, 9, 10:
+		c.addData(ctx)
 	default:
-		c.addData(ctx)
-		c.addData(ctx)
+		c.setPolicy(ctx, pick(c.rng, c.user, c.user, c.user, c.user, c.role), c.drawIdentityPolicy())
 	}
 }
 
