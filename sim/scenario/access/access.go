@@ -39,7 +39,7 @@ import (
 const CaseOption = "case"
 
 const (
-	cases           = 12
+	cases           = 10
 	requestsPerCase = 150
 )
 
