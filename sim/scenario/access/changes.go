@@ -69,7 +69,7 @@ func (c *comparison) compareKey(b *bucket, was, is history) {
 		c.add(fmt.Sprint("hides ", old), onKey("DeleteObject", old.bucket, old.key))
 	case kept[v] != nil && kept[v] != old:
 		c.add(fmt.Sprint("restores ", v), onKey("PutObject", v.bucket, v.key))
-		c.add(fmt.Sprint("restores ", v), onVersion("GetObject", kept[v], true))
+		c.add(fmt.Sprint("restores ", v), c.impliedUnlessIAM(onVersion("GetObject", kept[v], true)))
 	}
 }
 
@@ -176,6 +176,7 @@ func (c *comparison) completesUpload(v *version) bool {
 	return c.q.api == s3API && c.view.buckets[v.bucket].uploads[id] == v.key && v.isMultipart()
 }
 
+// impliedUnlessIAM marks a need that accompanies a write. As in Python Swift, the write ACL covers it for other clients.
 func (c *comparison) impliedUnlessIAM(n need) need {
 	n.implied = !c.q.who.isIAM()
 	return n
@@ -193,7 +194,11 @@ func (c *comparison) storesLink(old content, v *version) {
 		return
 	}
 	for _, target := range c.view.targets(v.content) {
-		c.add(fmt.Sprint("links ", v, " to ", target), c.waysToRead(target)...)
+		var ways []need
+		for _, n := range c.waysToRead(target) {
+			ways = append(ways, c.impliedUnlessIAM(n))
+		}
+		c.add(fmt.Sprint("links ", v, " to ", target), ways...)
 	}
 }
 

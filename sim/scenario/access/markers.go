@@ -66,7 +66,10 @@ func (e evaluator) placesOf(marker string) (places []effect) {
 	}
 	for _, name := range names(e.view.account) {
 		check(e.view.account[name], "the account's "+name, func() []need {
-			return []need{{action: map[bool]string{false: "ListAllMyBuckets", true: ownership}[isSecret(name)], bucket: "*"}}
+			if isSecret(name) {
+				return []need{{action: ownership}}
+			}
+			return []need{onBucket("ListAllMyBuckets", "*")}
 		})
 	}
 	for _, b := range inOrder(e.view.buckets) {
@@ -137,7 +140,7 @@ func (e evaluator) waysToReadSetting(bucket, name string) []need {
 	if subresource, ok := strings.CutPrefix(name, "?"); ok {
 		return []need{onBucket("Get"+documentActions[subresource], bucket)}
 	} else if isSecret(name) {
-		return []need{onBucket(ownership, bucket)}
+		return []need{{action: ownership}} // a key opens nothing while the bucket's policy has a Deny
 	}
 	var ways []need // every listing has the metadata of the container
 	for _, container := range []string{bucket, bucket + segmentsSuffix} {

@@ -99,7 +99,7 @@ func (e evaluator) permits(n need, b bound) bool {
 	case n.action == ownership:
 		return who.isOwner() && (n.bucket == "" || e.permits(n.as("PutBucketPolicy"), b))
 	case !evaluatesPolicies:
-		return who.kind == tempauthOwner || !rules.hasDeny() && (n.implied || e.aclAllows(n, b))
+		return who.kind == tempauthOwner || n.implied || !rules.hasDeny() && e.aclAllows(n, b)
 	case (who.kind == iamRoot || who.kind == tempauthOwner) && matchesPattern("*BucketPolicy", n.action):
 		return true
 	case rules.matches(deny, who, n, !b), who.policy.matches(deny, who, n, !b), who.parent != nil && who.parent.policy.matches(deny, who, n, !b):
