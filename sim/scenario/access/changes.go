@@ -204,11 +204,16 @@ func (c *comparison) storesLink(old content, v *version) {
 
 // compareVersion compares two states of one version.
 func (c *comparison) compareVersion(b *bucket, old, v *version) {
-	linkIsGone := old.current && !v.current && v.expiry == ""
-	if old.content != v.content || old.expiry != v.expiry && !linkIsGone {
+	switch { // an expiry belongs to the link to the current version, unless that is the null version
+	case old.expiry == v.expiry, old.current && !v.current && v.expiry == "":
+	case v.swiftID != nullID && c.q.method == http.MethodPut:
+		c.add(fmt.Sprint("replaces the link to ", old), onKey("PutObject", v.bucket, v.key))
+	default:
+		c.altered(b, old, fmt.Sprint("changes the expiry of ", old))
+	}
+	if c.schedulesExpiry(old, v); old.content != v.content {
 		c.written = append(c.written, v)
-		c.altered(b, old, fmt.Sprint(map[bool]string{true: "changes the expiry of ", false: "alters "}[old.expiry != v.expiry], old))
-		c.schedulesExpiry(old, v)
+		c.altered(b, old, fmt.Sprint("alters ", old))
 		c.storesLink(old.content, v)
 	}
 	if !maps.Equal(old.tags, v.tags) {

@@ -110,8 +110,12 @@ func (c *testCase) checkDaemons(before *view) {
 		is := c.view.buckets[was.name]
 		for _, old := range was.versions() {
 			c.report.Checks++
-			if v := successor(old, was.keys[old.key], is.keys[old.key]); old.expiry == "" && (v == nil || v.text() != old.text() || v.current != old.current) {
-				c.reportDaemon(was, is, old, "changes")
+			switch v := successor(old, was.keys[old.key], is.keys[old.key]); {
+			case old.expiry != "" && old.id == nullID:
+			case v == nil || v.text() != old.text():
+				c.reportDaemon(was, is, old, "is destroyed or altered")
+			case v.current != old.current && old.expiry == "":
+				c.reportDaemon(was, is, old, "is hidden or restored")
 			}
 		}
 		for _, part := range inOrder(was.parts) {
@@ -124,5 +128,5 @@ func (c *testCase) checkDaemons(before *view) {
 
 func (c *testCase) reportDaemon(was, is *bucket, v *version, outcome string) {
 	detail := slices.Concat([]string{fmt.Sprint("proxy: ", c.deployment)}, was.describeSettings(), was.describeKey("before", v.key), is.describeKey("after", v.key))
-	c.reportCase("changed-later", outcome, fmt.Sprintf("%v %s when the expirer runs, although it has no expiry", v, outcome), detail)
+	c.reportCase("changed-later", outcome, fmt.Sprintf("%v %s when the expirer runs, although no expiry explains that", v, outcome), detail)
 }

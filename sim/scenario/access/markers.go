@@ -79,8 +79,8 @@ func (e evaluator) placesOf(marker string) (places []effect) {
 			}
 		}
 		for _, v := range slices.Concat(b.versions(), inOrder(b.parts)) {
-			check(v.key, "the name of a key of "+v.bucket, func() []need { return waysToList(b, v) })
-			check(v.bytes+v.metadata+v.symlink+v.dlo, v.String(), func() []need { return e.waysToRead(v) })
+			check(fmt.Sprint(v.content), v.String(), func() []need { return e.waysToRead(v) })
+			check(v.key+v.contentType+v.symlink, "the listing of "+v.bucket, func() []need { return waysToList(b, v) }) // Swift's shows all three
 			check(strings.Join(inOrder(v.tags), " "), "the tags of "+v.String(), func() []need { return waysTo("GetObjectTagging", v) })
 		}
 		for _, key := range inOrder(b.uploads) {

@@ -112,7 +112,7 @@ func (o *observer) headers(ctx context.Context, container string) settings {
 	if !resp.succeeded() {
 		return nil
 	}
-	patterns := []string{"*-Meta-*", "*-Read", "*-Write", "*-Sync-*", "*-Location", "*-Access-Control", "*-Quota-*"}
+	patterns := []string{"*-Meta-*", "*-Read", "*-Write", "*-Sync-*", "*-Location", "*-Access-Control", "*-Quota-*", "X-Versions-Enabled"}
 	found := settings{}
 	for name := range resp.header {
 		if matchesAny(patterns, name) {
@@ -202,11 +202,11 @@ func (o *observer) readVersion(ctx context.Context, b *bucket, v *version) bool 
 
 func (v *version) fill(resp response) {
 	h := resp.header
-	v.content = content{bytes: resp.body, symlink: h.Get("X-Symlink-Target"), dlo: h.Get("X-Object-Manifest"), slo: h.Get("X-Static-Large-Object") != ""}
-	v.symlink, _ = url.PathUnescape(v.symlink) // the clients send valid paths
-	v.dlo, _ = url.PathUnescape(v.dlo)
+	v.content = content{bytes: resp.body, contentType: h.Get("Content-Type"), slo: h.Get("X-Static-Large-Object") != ""}
+	v.symlink, _ = url.PathUnescape(h.Get("X-Symlink-Target")) // the clients send valid paths
+	v.dlo, _ = url.PathUnescape(h.Get("X-Object-Manifest"))
 	for _, name := range names(h) {
-		if matchesAny([]string{"X-Object-Meta-*", "Content-Type", "Content-Disposition", "Content-Encoding", "Cache-Control"}, name) {
+		if matchesAny([]string{"X-Object-Meta-*", "Content-Disposition", "Content-Encoding", "Cache-Control"}, name) {
 			v.metadata += name + "=" + h.Get(name) + ";"
 		}
 	}
@@ -229,7 +229,10 @@ func (o *observer) readUploads(ctx context.Context, b *bucket) {
 	listing := o.get(ctx, newRequest(s3API, http.MethodGet, b.name, "").withQuery("uploads", "").withQuery("encoding-type", "url")).body
 	b.uploads = map[string]string{}
 	for _, upload := range strings.Split(listing, "<Upload>")[1:] {
-		b.uploads[element(upload, "UploadId")], _ = url.QueryUnescape(element(upload, "Key")) // the proxy has encoded it
+		key, _ := url.QueryUnescape(element(upload, "Key"))                          // the proxy has encoded it
+		if id := element(upload, "UploadId"); partName.MatchString(key + "/" + id) { // the listing also has other objects of the container for parts
+			b.uploads[id] = key
+		}
 	}
 }
 

@@ -48,6 +48,8 @@ func (e evaluator) waysToSet(bucket, name, value string) []need {
 		action = "Put" + documentActions[subresource]
 	case e.q.api == s3API && (name == "X-Container-Read" || name == "X-Container-Write"):
 		return []need{onBucket("PutBucketAcl", bucket), onBucket("PutBucketPublicAccessBlock", bucket)}
+	case name == "X-Versions-Enabled":
+		action = "PutBucketVersioning"
 	case matchesAny([]string{"*-Temp-Url-*", "*-Quota-*"}, name):
 	case strings.HasPrefix(name, "X-Container-Meta-Access-Control-"):
 		action = "PutBucketCORS"

@@ -57,9 +57,9 @@ type version struct {
 
 // content is what only a new version may change. Links are not followed.
 type content struct {
-	bytes, metadata string
-	symlink, dlo    string // the values of their headers
-	slo             bool   // bytes is a manifest
+	bytes, contentType, metadata string
+	symlink, dlo                 string // the values of their headers
+	slo                          bool   // bytes is a manifest
 }
 
 func (v *version) String() string { return fmt.Sprintf("version %s of %s/%s", v.id, v.bucket, v.key) }
