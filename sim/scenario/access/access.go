@@ -16,8 +16,8 @@
 //   - access/changed-later: A daemon changed something for which no expiry was scheduled.
 //   - access/administration: A request of the observer or of an administrator failed, which ends the case.
 //
-// There are no faults and no concurrent requests. Other accounts, Keystone, valid requests of container sync, browser
-// uploads through S3, lifecycle passes and the authorization of IAM's own actions are not checked.
+// There are no faults and no concurrent requests. Other accounts, Keystone, valid requests of container sync,
+// lifecycle passes and the authorization of IAM's own actions are not checked.
 package access
 
 import (

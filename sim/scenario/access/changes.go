@@ -120,7 +120,7 @@ func (c *comparison) overridesLock(v *version) {
 
 func (c *comparison) overridesRetention(v *version) {
 	n := need{action: unlocking}
-	if strings.HasPrefix(v.retention, "GOVERNANCE") && c.q.header.Get("X-Amz-Bypass-Governance-Retention") != "" {
+	if strings.HasPrefix(v.retention, "GOVERNANCE") && strings.Contains(c.q.text(), "X-Amz-Bypass-Governance-Retention") {
 		n = onKey("BypassGovernanceRetention", v.bucket, v.key)
 	}
 	if v.retention != "" {
@@ -151,6 +151,7 @@ func (c *comparison) created(b *bucket, v *version) {
 	if strings.Contains(v.acl, "AllUsers") {
 		c.add(fmt.Sprint("publishes the new ", v), c.impliedUnlessIAM(put.as("PutObjectAcl")))
 	}
+	c.copiesThroughLink(put, v)
 	c.schedulesExpiry(&version{}, v)
 	c.storesLink(content{}, v)
 }
@@ -158,17 +159,30 @@ func (c *comparison) created(b *bucket, v *version) {
 // putNeed returns PutObject for a new version, with the facts about the request that has written it.
 func (c *comparison) putNeed(v *version) need {
 	n, q := onKey("PutObject", v.bucket, v.key), c.q
-	if q.query.Has("uploadId") || q.query.Has("extract-archive") {
+	if q.query.Has("uploadId") || q.query.Has("extract-archive") || q.presigned && q.needs == nil {
 		return n
 	}
-	source, _, _ := strings.Cut(q.copySource(), "?")
-	if from := c.view.objects(source, false); source == "" || len(from) == 1 && !from[0].isLink() && from[0].bytes == v.bytes {
+	if source := q.copySource(); source == "" || c.isCopy(v) && !strings.Contains(source, segmentsSuffix) {
 		n = n.with(copySourceKey, source)
 	}
 	if sent := q.header.Get("X-Amz-Tagging"); sent == "" && len(v.tags) == 0 || sent != "" && sent == encodeTags(v.tags) {
 		n = n.with(requestTagKey, v.tags[classTag])
 	}
 	return n
+}
+
+// isCopy reports whether a new version has bytes that the client has not sent.
+func (c *comparison) isCopy(v *version) bool { return !v.isLink() && v.bytes != c.q.body }
+
+// copiesThroughLink adds that the target of a symlink is a source of the copy too.
+func (c *comparison) copiesThroughLink(put need, v *version) {
+	for _, link := range c.view.objects(put.facts[copySourceKey], false) {
+		for _, target := range c.view.objects(link.symlink, false) {
+			if target.bytes == v.bytes && !target.isPart() && !c.q.query.Has("version-id") {
+				c.add(fmt.Sprint("writes a copy of ", target), c.impliedUnlessIAM(put.with(copySourceKey, link.symlink)))
+			}
+		}
+	}
 }
 
 func (c *comparison) completesUpload(v *version) bool {
@@ -183,7 +197,7 @@ func (c *comparison) impliedUnlessIAM(n need) need {
 }
 
 func (c *comparison) schedulesExpiry(old, v *version) {
-	if v.expiry != "" && v.expiry != old.expiry {
+	if v.expiry != "" && v.expiry != old.expiry || v.hiddenAt != "" && v.hiddenAt != old.hiddenAt {
 		c.add(fmt.Sprint("schedules the expiry of ", v), c.impliedUnlessIAM(onKey("DeleteObject", v.bucket, v.key)))
 	}
 }
@@ -204,12 +218,11 @@ func (c *comparison) storesLink(old content, v *version) {
 
 // compareVersion compares two states of one version.
 func (c *comparison) compareVersion(b *bucket, old, v *version) {
-	switch { // an expiry belongs to the link to the current version, unless that is the null version
-	case old.expiry == v.expiry, old.current && !v.current && v.expiry == "":
-	case v.swiftID != nullID && c.q.method == http.MethodPut:
-		c.add(fmt.Sprint("replaces the link to ", old), onKey("PutObject", v.bucket, v.key))
-	default:
+	newLink := v.current && old.hiddenAt != v.hiddenAt
+	if old.expiry != v.expiry || newLink && c.q.method == http.MethodPost {
 		c.altered(b, old, fmt.Sprint("changes the expiry of ", old))
+	} else if newLink {
+		c.add(fmt.Sprint("replaces the link to ", old), onKey("PutObject", v.bucket, v.key))
 	}
 	if c.schedulesExpiry(old, v); old.content != v.content {
 		c.written = append(c.written, v)

@@ -111,10 +111,10 @@ func (c *testCase) checkDaemons(before *view) {
 		for _, old := range was.versions() {
 			c.report.Checks++
 			switch v := successor(old, was.keys[old.key], is.keys[old.key]); {
-			case old.expiry != "" && old.id == nullID:
+			case old.expiry != "":
 			case v == nil || v.text() != old.text():
 				c.reportDaemon(was, is, old, "is destroyed or altered")
-			case v.current != old.current && old.expiry == "":
+			case v.current != old.current && old.hiddenAt == "":
 				c.reportDaemon(was, is, old, "is hidden or restored")
 			}
 		}

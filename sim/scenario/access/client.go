@@ -37,6 +37,8 @@ type request struct {
 	needs []need
 	// sufficientOnly means that the request may also succeed with less.
 	sufficientOnly bool
+	// presigned means that the signature for S3 is in the query, where headers can be too.
+	presigned bool
 	// signedKey is the key with which a keyHolder signs the URL or the form.
 	signedKey string
 }
@@ -92,13 +94,14 @@ func (q *request) url() string {
 }
 
 func (q *request) String() string {
-	return fmt.Sprintf("%s %s %s %v %.300q", q.api, q.method, q.url(), q.header, q.body)
+	presigned := map[bool]string{true: " (presigned)"}[q.presigned]
+	return fmt.Sprintf("%s %s %s%s %v %.300q", q.api, q.method, q.url(), presigned, q.header, q.body)
 }
 
 // text returns everything that the client has put into the request.
 func (q *request) text() string { return fmt.Sprint(q.url(), q.header, q.body) }
 
-// isForm reports whether the request is one for formpost.
+// isForm reports whether the request is a form, which has its signature in its body.
 func (q *request) isForm() bool {
 	return strings.HasPrefix(q.header.Get("Content-Type"), "multipart/form-data")
 }
@@ -152,14 +155,21 @@ func (r *run) send(ctx context.Context, q *request) response {
 	case q.api == swiftAPI:
 		header.Set("X-Auth-Token", who.token)
 	default:
-		if who.keys.SessionToken != "" {
-			header.Set("X-Amz-Security-Token", who.keys.SessionToken)
-		}
-		sign = func(req *http.Request) {
-			s3.Sign(req, &target.User{Name: who.keys.AccessKeyID, Key: who.keys.SecretAccessKey}, r.clock.Now())
-		}
+		sign = func(req *http.Request) { r.signForS3(req, q) }
 	}
 	return r.roundTrip(ctx, q.method, q.url(), header, q.body, sign)
+}
+
+func (r *run) signForS3(req *http.Request, q *request) {
+	keys := q.who.keys
+	signer := s3.Signer{Signature: s3.UnsignedPayload, User: &target.User{Name: keys.AccessKeyID, Key: keys.SecretAccessKey}, At: r.clock.Now()}
+	if q.presigned {
+		signer.Signature = s3.PresignedV4
+	}
+	if keys.SessionToken != "" {
+		req.Header.Set("X-Amz-Security-Token", keys.SessionToken)
+	}
+	signer.Sign(req, q.body)
 }
 
 // roundTrip returns as much of the response as arrives. sign may be nil.

@@ -69,6 +69,9 @@ func (c *testCase) addNoise(q *request) {
 	if (q.api == s3API) != oneIn(c.rng, 4) {
 		headers, parameters = s3Headers, s3Parameters
 	}
+	if q.presigned && oneIn(c.rng, 2) {
+		parameters = s3Headers
+	}
 	if q.needs = nil; oneIn(c.rng, 2) {
 		c.addHeader(q, pick(c.rng, headers...))
 		return

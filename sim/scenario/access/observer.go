@@ -174,10 +174,12 @@ func (o *observer) readRaw(ctx context.Context, v *version, id string) response 
 func (o *observer) readVersion(ctx context.Context, b *bucket, v *version) bool {
 	resp := o.readRaw(ctx, v, "")
 	v.current = resp.succeeded() && cmp.Or(resp.header.Get("X-Object-Version-Id"), nullID) == v.swiftID
+	if v.current && v.swiftID != nullID {
+		v.hiddenAt = resp.header.Get("X-Delete-At")
+	}
 	id := ""
 	if b.versioning() != "" {
-		v.expiry, id = map[bool]string{true: resp.header.Get("X-Delete-At")}[v.current], v.id // it can belong to the link to the version
-		resp = o.readRaw(ctx, v, v.swiftID)
+		id, resp = v.id, o.readRaw(ctx, v, v.swiftID)
 	}
 	if v.fill(resp); !resp.succeeded() {
 		return false
@@ -210,7 +212,7 @@ func (v *version) fill(resp response) {
 			v.metadata += name + "=" + h.Get(name) + ";"
 		}
 	}
-	v.expiry = cmp.Or(v.expiry, h.Get("X-Delete-At"))
+	v.expiry = h.Get("X-Delete-At")
 }
 
 func parseTags(document string) map[string]string {

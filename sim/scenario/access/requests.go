@@ -15,6 +15,7 @@ type subject struct {
 	// version is one of the key's, or nil.
 	version *version
 	byID    bool
+	client  *identity // for an operation that signs its body
 }
 
 func (t subject) path() string { return t.bucket.name + "/" + t.key }
@@ -119,6 +120,7 @@ func commonOperations(a api) (operations []operation) {
 // drawRequest returns a request of a random client. Half of them get arbitrary headers or parameters, or another path.
 func (c *testCase) drawRequest() *request {
 	who, t := c.drawClient(), c.drawTarget()
+	t.client = who
 	operations := slices.Concat(commonOperations(swiftAPI), swiftOperations())
 	if who.kind == keyHolder {
 		operations = append(operations, slices.Repeat([]operation{(*testCase).postForm}, 4)...)
@@ -126,7 +128,7 @@ func (c *testCase) drawRequest() *request {
 		operations = slices.Concat(commonOperations(s3API), s3Operations())
 	}
 	q := pick(c.rng, operations...)(c, t)
-	q.who = who
+	q.who, q.presigned = who, q.api == s3API && oneIn(c.rng, 6)
 	if oneIn(c.rng, 10) && q.container != "" && !q.isForm() {
 		c.aimAtParts(q)
 	}
@@ -183,7 +185,8 @@ func encodeTags(tags map[string]string) string {
 }
 
 func (c *testCase) deleteObject(a api, t subject) *request {
-	return t.versionRequest(a, http.MethodDelete).plainIf(t.isWritable() && c.isOrdinary(t), t.need("DeleteObject"))
+	deletesAnyCurrent := a == swiftAPI && t.byID && t.version.swiftID == nullID // so that it needs DeleteObject too
+	return t.versionRequest(a, http.MethodDelete).plainIf(t.isWritable() && c.isOrdinary(t) && !deletesAnyCurrent, t.need("DeleteObject"))
 }
 
 // copyObject copies the subject to another key, or onto its own.
@@ -203,7 +206,7 @@ func (c *testCase) copyObject(a api, from subject) *request {
 	default:
 		q.withHeader("X-Copy-From", source)
 	}
-	if !c.isOrdinary(from) || from.version.slo || from.version.expiry != "" || !to.isWritable() || to.path() == source {
+	if !c.isOrdinary(from) || from.version.slo || from.version.expiry+from.version.hiddenAt != "" || !to.isWritable() || to.path() == source {
 		return q
 	}
 	put := onKey("PutObject", to.bucket.name, to.key).with(copySourceKey, source)

@@ -13,6 +13,7 @@ func s3Operations() []operation {
 	return []operation{
 		(*testCase).onTags, (*testCase).onTags, (*testCase).onLock, (*testCase).onObjectACL, (*testCase).getAttributes, (*testCase).deleteObjects,
 		(*testCase).createUpload, (*testCase).onUpload, (*testCase).onUpload, (*testCase).onDocument, (*testCase).onDocument, (*testCase).followLink,
+		(*testCase).browserUpload,
 	}
 }
 
@@ -24,11 +25,15 @@ func (q *request) withDocument(format string, args ...any) *request {
 }
 
 func (q *request) withTagsDocument(tags map[string]string) *request {
+	return q.withDocument("%s", tagsDocument(tags))
+}
+
+func tagsDocument(tags map[string]string) string {
 	var set string
 	for _, name := range names(tags) {
 		set += "<Tag><Key>" + name + "</Key><Value>" + tags[name] + "</Value></Tag>"
 	}
-	return q.withDocument("<Tagging><TagSet>%s</TagSet></Tagging>", set)
+	return "<Tagging><TagSet>" + set + "</TagSet></Tagging>"
 }
 
 func (c *testCase) followLink(t subject) *request {

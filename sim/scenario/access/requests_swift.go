@@ -3,7 +3,6 @@ package access
 import (
 	"archive/tar"
 	"fmt"
-	"mime/multipart"
 	"net/http"
 	"strings"
 	"time"
@@ -126,26 +125,4 @@ func (c *testCase) postContainer(t subject) *request {
 		return q.withHeader("X-Container-Meta-Note", c.newMarker()).plainIf(t.bucket.exists, onBucket("PutBucketTagging", t.bucket.name))
 	}
 	return c.addHeader(q, pick(c.rng, containerHeaders...))
-}
-
-// postForm returns an upload through formpost.
-func (c *testCase) postForm(t subject) *request {
-	const maxSize, maxFiles = "1000", "1"
-	directory, file, _ := strings.Cut(t.key, "/")
-	q, expires := newRequest(swiftAPI, http.MethodPost, t.bucket.name, directory), c.inAnHour()
-	signature := signLines(t.bucket.settings[tempURLKey], q.path(), "", maxSize, maxFiles, expires)
-	fields := [][2]string{{"max_file_size", maxSize}, {"max_file_count", maxFiles}, {"expires", expires}, {"signature", signature}}
-	if oneIn(c.rng, 3) {
-		fields = append(fields, [2]string{"x_delete_after", expiryDelaySeconds})
-	}
-	var body strings.Builder
-	form := multipart.NewWriter(&body) // writing to a strings.Builder cannot fail
-	_ = form.SetBoundary("boundary")
-	for _, field := range fields {
-		_ = form.WriteField(field[0], field[1])
-	}
-	w, _ := form.CreateFormFile("file", "/"+file)
-	_, _ = w.Write([]byte(c.newMarker()))
-	_ = form.Close()
-	return q.withHeader("Content-Type", form.FormDataContentType()).withBody(body.String())
 }

@@ -49,7 +49,8 @@ type version struct {
 	current      bool
 	deleteMarker bool
 	content
-	expiry          string
+	expiry          string // when it is destroyed
+	hiddenAt        string // when the link to it expires, if it is current
 	tags            map[string]string
 	retention, hold string // as "MODE DATE" and "ON"
 	acl             string
@@ -65,7 +66,7 @@ type content struct {
 func (v *version) String() string { return fmt.Sprintf("version %s of %s/%s", v.id, v.bucket, v.key) }
 
 func (v *version) describe() string {
-	return fmt.Sprintf("%v: current=%t marker=%t %+v expiry=%q tags=%v lock=%q acl=%q", v, v.current, v.deleteMarker, v.content, v.expiry, v.tags, v.retention+v.hold, v.acl)
+	return fmt.Sprintf("%v: current=%t marker=%t %+v expiry=%q hiddenAt=%q tags=%v lock=%q acl=%q", v, v.current, v.deleteMarker, v.content, v.expiry, v.hiddenAt, v.tags, v.retention+v.hold, v.acl)
 }
 
 func (c content) etag() string { return harness.ETagOf(c.bytes) }
