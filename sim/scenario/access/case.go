@@ -42,7 +42,12 @@ func (r *run) runCase(ctx context.Context, number int) {
 		if oneIn(c.rng, 5) {
 			c.administer(ctx)
 		}
-		c.try(ctx, c.drawRequest())
+		q := c.drawRequest()
+		if q.who == c.user && q.needs != nil && oneIn(c.rng, 2) {
+			c.setPolicy(ctx, c.user, c.drawPolicyWithout(pick(c.rng, q.needs...)))
+		}
+		c.distort(q)
+		c.try(ctx, q)
 	}
 	if c.letTimePass(ctx); c.err != nil {
 		c.reportCase("administration", "", c.err.Error(), []string{fmt.Sprint("proxy: ", c.deployment)})

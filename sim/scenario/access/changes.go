@@ -69,7 +69,7 @@ func (c *comparison) compareKey(b *bucket, was, is history) {
 		c.add(fmt.Sprint("hides ", old), onKey("DeleteObject", old.bucket, old.key))
 	case kept[v] != nil && kept[v] != old:
 		c.add(fmt.Sprint("restores ", v), onKey("PutObject", v.bucket, v.key))
-		c.add(fmt.Sprint("restores ", v), c.impliedUnlessIAM(onVersion("GetObject", kept[v], true)))
+		c.add(fmt.Sprint("restores ", v), c.q.who.accompanying(onVersion("GetObject", kept[v], true)))
 	}
 }
 
@@ -149,7 +149,7 @@ func (c *comparison) created(b *bucket, v *version) {
 		c.add(fmt.Sprint("holds the new ", v), put.as("PutObjectLegalHold"))
 	}
 	if strings.Contains(v.acl, "AllUsers") {
-		c.add(fmt.Sprint("publishes the new ", v), c.impliedUnlessIAM(put.as("PutObjectAcl")))
+		c.add(fmt.Sprint("publishes the new ", v), c.q.who.accompanying(put.as("PutObjectAcl")))
 	}
 	c.copiesThroughLink(put, v)
 	c.schedulesExpiry(&version{}, v)
@@ -179,7 +179,7 @@ func (c *comparison) copiesThroughLink(put need, v *version) {
 	for _, link := range c.view.objects(put.facts[copySourceKey], false) {
 		for _, target := range c.view.objects(link.symlink, false) {
 			if target.bytes == v.bytes && !target.isPart() && !c.q.query.Has("version-id") {
-				c.add(fmt.Sprint("writes a copy of ", target), c.impliedUnlessIAM(put.with(copySourceKey, link.symlink)))
+				c.add(fmt.Sprint("writes a copy of ", target), c.q.who.accompanying(put.with(copySourceKey, link.symlink)))
 			}
 		}
 	}
@@ -190,15 +190,9 @@ func (c *comparison) completesUpload(v *version) bool {
 	return c.q.api == s3API && c.view.buckets[v.bucket].uploads[id] == v.key && v.isMultipart()
 }
 
-// impliedUnlessIAM marks a need that accompanies a write. As in Python Swift, the write ACL covers it for other clients.
-func (c *comparison) impliedUnlessIAM(n need) need {
-	n.implied = !c.q.who.isIAM()
-	return n
-}
-
 func (c *comparison) schedulesExpiry(old, v *version) {
 	if v.expiry != "" && v.expiry != old.expiry || v.hiddenAt != "" && v.hiddenAt != old.hiddenAt {
-		c.add(fmt.Sprint("schedules the expiry of ", v), c.impliedUnlessIAM(onKey("DeleteObject", v.bucket, v.key)))
+		c.add(fmt.Sprint("schedules the expiry of ", v), c.q.who.accompanying(onKey("DeleteObject", v.bucket, v.key)))
 	}
 }
 
@@ -210,7 +204,7 @@ func (c *comparison) storesLink(old content, v *version) {
 	for _, target := range c.view.targets(v.content) {
 		var ways []need
 		for _, n := range c.waysToRead(target) {
-			ways = append(ways, c.impliedUnlessIAM(n))
+			ways = append(ways, c.q.who.accompanying(n))
 		}
 		c.add(fmt.Sprint("links ", v, " to ", target), ways...)
 	}

@@ -39,7 +39,7 @@ func (c *comparison) comparePart(was, is *bucket, name string) {
 		c.add(what, onKey("PutObject", was.name, key))
 	}
 	if part != nil && part.expiry != "" && (old == nil || old.expiry != part.expiry) && c.q.api == swiftAPI {
-		c.add(what+" to expire", c.impliedUnlessIAM(onKey("DeleteObject", was.name, key)))
+		c.add(what+" to expire", c.q.who.accompanying(onKey("DeleteObject", was.name, key)))
 	}
 	if part == nil {
 		c.add(what, append(c.waysToEndUpload(was, is, key), onKey("PutObject", was.name, key))...)

@@ -54,6 +54,18 @@ func (c *testCase) drawIdentityPolicy() *policy {
 	return p
 }
 
+// drawPolicyWithout returns a policy that allows everything but a need, sometimes by the value of a condition key.
+func (c *testCase) drawPolicyWithout(n need) *policy {
+	s := everywhere(deny, n.action)
+	if keys := slices.DeleteFunc(names(n.facts), func(key string) bool { return n.facts[key] == "" }); len(keys) > 0 && oneIn(c.rng, 2) {
+		key := pick(c.rng, keys...)
+		s.condition = &condition{key: key, pattern: n.facts[key] + "*"}
+	}
+	p := &policy{statements: []statement{everywhere(allow, "*"), s}}
+	p.render("")
+	return p
+}
+
 func everywhere(effect string, actions ...string) statement {
 	return statement{effect: effect, actions: actions, resources: []string{"*"}}
 }

@@ -15,7 +15,7 @@ type subject struct {
 	// version is one of the key's, or nil.
 	version *version
 	byID    bool
-	client  *identity // for an operation that signs its body
+	client  *identity // who sends the request
 }
 
 func (t subject) path() string { return t.bucket.name + "/" + t.key }
@@ -117,7 +117,7 @@ func commonOperations(a api) (operations []operation) {
 	return operations
 }
 
-// drawRequest returns a request of a random client. Half of them get arbitrary headers or parameters, or another path.
+// drawRequest returns a proper request of a random client.
 func (c *testCase) drawRequest() *request {
 	who, t := c.drawClient(), c.drawTarget()
 	t.client = who
@@ -129,12 +129,6 @@ func (c *testCase) drawRequest() *request {
 	}
 	q := pick(c.rng, operations...)(c, t)
 	q.who, q.presigned = who, q.api == s3API && oneIn(c.rng, 6)
-	if oneIn(c.rng, 10) && q.container != "" && !q.isForm() {
-		c.aimAtParts(q)
-	}
-	for range pick(c.rng, 0, 0, 0, 0, 1, 1, 2, 3) {
-		c.addNoise(q)
-	}
 	if q.api == s3API && who.isIAM() && oneIn(c.rng, 10) {
 		q.withHeader("X-Amz-Expected-Bucket-Owner", accountName)
 	}
@@ -142,6 +136,16 @@ func (c *testCase) drawRequest() *request {
 		q.signedKey, q.needs = t.bucket.settings[tempURLKey], nil
 	}
 	return q
+}
+
+// distort gives half of the requests arbitrary headers or parameters, or another path.
+func (c *testCase) distort(q *request) {
+	if oneIn(c.rng, 10) && q.container != "" && !q.isForm() {
+		c.aimAtParts(q)
+	}
+	for range pick(c.rng, 0, 0, 0, 0, 1, 1, 2, 3) {
+		c.addNoise(q)
+	}
 }
 
 // aimAtParts redirects a request to the container for parts.

@@ -24,14 +24,18 @@ func swiftOperations() []operation {
 
 func (c *testCase) postObject(t subject) *request {
 	q := t.versionRequest(swiftAPI, http.MethodPost).withHeader(metadataHeader(swiftAPI), c.newMarker())
-	switch c.rng.IntN(4) {
-	case 0:
-		return q.withHeader("X-Delete-After", expiryDelaySeconds)
-	case 1:
+	if oneIn(c.rng, 5) {
 		return q.withHeader("X-Object-Manifest", c.drawPrefix())
 	}
-	plain := t.isWritable() && t.bucket.versioning() == "" && c.isOrdinary(t) && t.version.expiry == ""
-	return q.plainIf(plain, onKey("PutObject", t.bucket.name, t.key).with(copySourceKey, ""))
+	needs := []need{onKey("PutObject", t.bucket.name, t.key)}
+	if t.bucket.versioning() != "" {
+		needs = append(needs, needs[0].as("DeleteObjectVersion"))
+	}
+	if oneIn(c.rng, 3) {
+		q.withHeader("X-Delete-After", expiryDelaySeconds)
+		needs = append(needs, t.client.accompanying(needs[0].as("DeleteObject")))
+	}
+	return q.plainIf(t.isWritable() && c.isOrdinary(t) && !t.byID, needs...)
 }
 
 // drawPrefix returns the segments of a dynamic large object.

@@ -76,6 +76,12 @@ func waysTo(action string, v *version) []need {
 	return ways
 }
 
+// accompanying returns a need that accompanies a write. Only IAM users need an Allow for it: as in Python Swift, a write ACL covers it.
+func (who *identity) accompanying(n need) need {
+	n.implied = !who.isIAM()
+	return n
+}
+
 // evaluator decides what the client of a request may do.
 type evaluator struct {
 	deployment
