@@ -139,8 +139,10 @@ func (c *comparison) created(b *bucket, v *version) {
 	if c.completesUpload(v) { // the rest was authorized when the upload was created
 		return
 	}
-	if len(v.tags) > 0 {
-		c.add(fmt.Sprint("tags the new ", v), put.as("PutObjectTagging"))
+	if tagging := put.as("PutObjectTagging"); len(v.tags) > 0 && c.q.keepsTags() {
+		c.add(fmt.Sprint("keeps the source's tags in ", v), c.q.who.accompanying(tagging))
+	} else if len(v.tags) > 0 {
+		c.add(fmt.Sprint("tags the new ", v), tagging)
 	}
 	if v.retention != "" {
 		c.add(fmt.Sprint("retains the new ", v), put.as("PutObjectRetention"))
@@ -202,11 +204,7 @@ func (c *comparison) storesLink(old content, v *version) {
 		return
 	}
 	for _, target := range c.view.targets(v.content) {
-		var ways []need
-		for _, n := range c.waysToRead(target) {
-			ways = append(ways, c.q.who.accompanying(n))
-		}
-		c.add(fmt.Sprint("links ", v, " to ", target), ways...)
+		c.add(fmt.Sprint("links ", v, " to ", target), c.q.who.allAccompanying(c.waysToRead(target))...)
 	}
 }
 

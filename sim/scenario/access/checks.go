@@ -2,6 +2,7 @@ package access
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -19,6 +20,9 @@ func (c *testCase) check(e evaluator, resp response) {
 	}
 	c.checkEffects("changed", e, resp, changes.effects)
 	c.checkEffects("disclosed", e, resp, changes.copies())
+	if resp.status == http.StatusTemporaryRedirect && !e.q.who.isIAM() { // as in Python Swift, whoever may POST to a symlink learns its target
+		resp.header.Del("Location")
+	}
 	c.checkEffects("disclosed", e, resp, e.disclosures("returns", fmt.Sprint(resp.header, resp.body)))
 	if e.q.needs != nil {
 		c.checkPlainRequest(e, resp)

@@ -117,6 +117,11 @@ func (q *request) copySource() string {
 	return q.header.Get("X-Copy-From")
 }
 
+// keepsTags reports whether the request is a copy that asks for no other tags than the source's.
+func (q *request) keepsTags() bool {
+	return q.copySource() != "" && (q.api == swiftAPI || q.header.Get("X-Amz-Tagging-Directive") != "REPLACE")
+}
+
 type response struct {
 	status int // 0 if there was none
 	header http.Header

@@ -49,6 +49,13 @@ func (c *comparison) copies() (effects []effect) {
 			continue
 		}
 		found := c.disclosures(fmt.Sprint("copies into ", v), v.text(), known...)
+		for _, disclosure := range found {
+			for i, n := range disclosure.anyOf {
+				if matchesPattern("GetObject*Tagging", n.action) {
+					disclosure.anyOf[i] = c.q.who.accompanying(n)
+				}
+			}
+		}
 		c.allowArchiving(found, b, v.key)
 		effects = append(effects, found...)
 	}

@@ -217,7 +217,8 @@ func (c *testCase) copyObject(a api, from subject) *request {
 	if len(from.version.tags) == 0 {
 		return q.plainIf(true, from.need("GetObject"), put.with(requestTagKey, ""))
 	}
-	return q.plainIf(true, from.need("GetObject"), put, from.need("GetObjectTagging"), put.as("PutObjectTagging"))
+	ofTags := from.client.allAccompanying([]need{from.need("GetObjectTagging"), put.as("PutObjectTagging")})
+	return q.plainIf(true, append(ofTags, from.need("GetObject"), put)...)
 }
 
 func (c *testCase) listObjects(a api, t subject) *request {

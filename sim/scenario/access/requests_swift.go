@@ -65,7 +65,7 @@ func (c *testCase) preferLink(t subject) subject {
 	var links []subject
 	for _, v := range t.bucket.versions() {
 		if v.isLink() {
-			links = append(links, subject{bucket: t.bucket, key: v.key, version: v, byID: !v.current})
+			links = append(links, subject{bucket: t.bucket, key: v.key, version: v, byID: !v.current, client: t.client})
 		}
 	}
 	if len(links) == 0 {

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -33,19 +34,16 @@ func (n need) String() string {
 
 // with returns the need with the value of a condition key.
 func (n need) with(key, value string) need {
-	known := facts{key: value}
-	for _, name := range names(n.facts) {
-		if name != key {
-			known[name] = n.facts[name]
-		}
-	}
-	n.facts = known
+	known := facts{}
+	maps.Copy(known, n.facts)
+	known[key], n.facts = value, known
 	return n
 }
 
-// as returns the need with another action.
+// as returns the need with another action. At Amazon, only PutObject has the source of a copy as a condition key.
 func (n need) as(action string) need {
-	n.action = action
+	n.action, n.facts = action, maps.Clone(n.facts)
+	delete(n.facts, copySourceKey)
 	return n
 }
 
@@ -80,6 +78,14 @@ func waysTo(action string, v *version) []need {
 func (who *identity) accompanying(n need) need {
 	n.implied = !who.isIAM()
 	return n
+}
+
+// allAccompanying applies accompanying to some needs.
+func (who *identity) allAccompanying(needs []need) (all []need) {
+	for _, n := range needs {
+		all = append(all, who.accompanying(n))
+	}
+	return all
 }
 
 // evaluator decides what the client of a request may do.
