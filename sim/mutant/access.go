@@ -15,7 +15,7 @@ func accessBugs() []Mutant {
 			postAddsIf(expiring)),
 		foundBy("access", "post-alters-version", "a user with only PutObject changes the metadata or the bytes of a version with a Swift POST", "access/changed",
 			postAddsIf("!"+expiring)),
-		foundBy("access", "swift-copy-reads-tags", "a Swift copy keeps the tags of a source whose tags the user may not read", "access/disclosed",
+		foundBy("access", "swift-copy-reads-tags", "a Swift copy keeps the tags of a source whose tags the user may not read", "access/not-refused",
 			Edit{effects, `effects = append(effects, ForAction("GetObjectTagging", r.CopyOf[i], Incidental))`, ""}),
 		foundBy("access", "s3-copy-writes-tags", "an S3 copy keeps its tags although the user may not tag objects", "access/changed",
 			Edit{"impl/middleware/s3api/copy.go", `append(ofTags, effect.ForAction("PutObjectTagging", on, effect.Incidental))`, "ofTags"}),
