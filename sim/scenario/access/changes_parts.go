@@ -8,6 +8,7 @@ import (
 func (c *comparison) compareUploads(was, is *bucket) {
 	for _, id := range names(was.uploads, is.uploads) {
 		switch old, key := was.uploads[id], is.uploads[id]; {
+		case !was.exists: // the Swift API deletes a bucket without its container for parts
 		case old == "":
 			c.add("opens an upload of "+key, onKey("PutObject", was.name, key))
 		case key == "":
