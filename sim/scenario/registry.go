@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"apus/sim/engine"
+	"apus/sim/scenario/access"
 	"apus/sim/scenario/api"
 	"apus/sim/scenario/backend"
 	"apus/sim/scenario/daemons"
@@ -33,6 +34,8 @@ const (
 	Cases = "cases"
 	// Long is General without the mode backend.
 	Long = "long"
+	// Access checks authorization in both APIs.
+	Access = "access"
 	// Targeted runs the other scenarios in turn.
 	Targeted = "targeted"
 )
@@ -62,7 +65,7 @@ func Registry() map[string]*Entry {
 	inputs := randomOptions()
 	parts := []string{engine.PartsOption}[:1:1] // the capacity of 1 makes each append copy the slice
 	all := map[string]*Entry{
-		Default:              rotation(defaultScenario, "Used by make sim: mostly cases, and some seeds of backend, long and targeted. Takes seconds, for some seeds minutes."),
+		Default:              rotation(defaultScenario, "Used by make sim: mostly cases, and some seeds of access, backend, long and targeted. Takes seconds, for some seeds minutes."),
 		Long:                 preset("Several buckets meet faults for days, while the operator shards containers, changes rings or replaces disks.", "length=full"),
 		Mix:                  rotation(mixScenario, "Four of five seeds run general, and the fifth runs targeted. Takes seconds, for some seeds minutes."),
 		Targeted:             rotation(targetedScenario, "Each seed runs one of the scenarios other than general, most often random. Takes seconds, for some seeds minutes."),
@@ -90,6 +93,8 @@ func Registry() map[string]*Entry {
 		"managed": {Doc: "Under concurrent commands and faults, the agents of a managed cluster agree on its document, take only safe steps and converge. Takes seconds.", Run: managed.Run, Options: parts},
 
 		"iam": {Doc: "Under faults, changes of users and roles are linearizable, reach every proxy, session and token in time, and expose no secret. Takes seconds.", Run: iam.Run, Options: append(parts, harness.ProfileOption)},
+
+		Access: {Doc: "Whatever a client with few rights sends through either API, it changes and reads only what its policies and the ACLs allow. Takes seconds.", Run: access.Run, Options: append(parts, access.CaseOption)},
 
 		"ring-rebalance": {Doc: "Ring rebalances respect min_part_hours and move one replica of a partition at a time, except from removed devices. Takes about a second.", Run: repair.Rebalance, Options: parts},
 
