@@ -313,7 +313,7 @@ func TestAbortedCopy(t *testing.T) {
 
 func TestHeartbeat(t *testing.T) {
 	filtertest.TrackBodies(t)
-	p, h := newProxy(source200("hello", "X-Object-Meta-A", "1", "X-Object-Sysmeta-S", "s"))
+	p, h := newProxy(source200("hello", "X-Object-Meta-A", "1", "X-Object-Sysmeta-S", "s", "X-Object-Transient-Sysmeta-T", "t"))
 	got := filtertest.Do(h, filtertest.Request("COPY", "/v1/a/c%/o?heartbeat=on", "Destination", "d/o"))
 	want := " Content-Length: 0\nEtag: new\nResponse Body: \nResponse Status: 201 Created\nX-Copied-From: c%25/o\nX-Copied-From-Account: a\n" +
 		"X-Copied-From-Last-Modified: Fri, 13 Feb 2009 23:31:30 GMT\nX-Object-Meta-A: 1\nErrors:\n"

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/middleware/gatekeeper"
 	"apus/impl/middleware/heartbeat"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -57,7 +58,7 @@ func report(resp *web.Response, copyHeaders http.Header) heartbeat.Report {
 	}
 	for _, h := range [...]http.Header{copyHeaders, resp.Header} {
 		for name, v := range h {
-			if !strings.HasPrefix(name, sysmetaPrefix) && !strings.HasPrefix(name, "X-Backend") {
+			if !gatekeeper.Internal(name) { // that filter does not see the body
 				r.Values[name] = strings.Join(v, ",")
 			}
 		}

@@ -71,7 +71,7 @@ func location(loc string, req *web.Request) string {
 // Strip removes the internal headers.
 func Strip(h http.Header) {
 	for name := range h {
-		if isPrivate(name) {
+		if Internal(name) {
 			delete(h, name)
 		}
 	}
@@ -83,10 +83,10 @@ var privatePrefixes = [...]string{
 	"x-backend",
 }
 
-// isPrivate reports whether a header is internal. That includes the headers that direct
+// Internal reports whether a header is internal. That includes the headers that direct
 // container and expirer updates: they predate the X-Backend prefix, and a client that could
 // set them could choose the hosts to which the object server connects.
-func isPrivate(name string) bool {
+func Internal(name string) bool {
 	isExtension := strings.HasPrefix(name, "X") || strings.HasPrefix(name, "x")
 	isAmazons := strings.HasPrefix(name, "X-Amz-") || strings.HasPrefix(name, "x-amz-")
 	if !isExtension || isAmazons {

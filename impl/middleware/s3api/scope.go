@@ -57,7 +57,7 @@ func (a *authorizer) inScope(req *web.Request) bool {
 	if isRead(c.client.Method) && effect.Writes(req.Method) {
 		return false
 	}
-	if isPart(path) && req.Source != source && (req.Source != sloSource || !isRead(req.Method)) {
+	if isPart(path) && !addressesParts(req) {
 		return false
 	}
 	target := resourceRef{bucket: c.bucket, key: c.key}
@@ -74,6 +74,18 @@ func (a *authorizer) inScope(req *web.Request) bool {
 		return false // the segments of Swift clients have no upload ID, which would tell their key
 	}
 	return target.contains(path) || a.copySource.contains(path)
+}
+
+// addressesParts reports whether a sub-request is the operation's own, or reads for a manifest. The versioning
+// filter takes over a PUT if someone has enabled it in the parts container.
+func addressesParts(req *web.Request) bool {
+	switch req.Source {
+	case sloSource:
+		return isRead(req.Method)
+	case versioningSource:
+		return req.Method == http.MethodPut
+	}
+	return req.Source == source
 }
 
 // The Source of the sub-requests of filters that list a container to respond to the GET of an object.
