@@ -91,8 +91,7 @@ func showLink(item map[string]any, version, account string) {
 	hash, target := strings.TrimSpace(hash), ""
 	account = swift.QuotePath(account)
 	for param := range strings.SplitSeq(params, ";") {
-		param = strings.TrimSpace(param)
-		name, value, _ := strings.Cut(param, "=")
+		name, value, _ := strings.Cut(strings.TrimSpace(param), "=")
 		switch name {
 		case "":
 		case targetParam:
@@ -106,7 +105,7 @@ func showLink(item map[string]any, version, account string) {
 				item["symlink_bytes"] = n
 			}
 		default:
-			hash += "; " + param
+			hash += ";" + param // as the filter that reads it has written it
 		}
 	}
 	item["hash"] = hash

@@ -19,3 +19,12 @@ func TestLargeListing(t *testing.T) {
 		}
 	}
 }
+
+func TestListingKeepsTheParametersOfOtherFilters(t *testing.T) {
+	f, _ := filtertest.Filter(t, New, nil, "", nil)
+	text := `[{"hash":"d41; symlink_target=c/o; slo_etag=e"},{"hash":"d41;swift_null_version=1"}]`
+	got := filtertest.Do(f(filtertest.NewNext(filtertest.Respond(200, text, "Content-Type", "application/json"))), filtertest.Request("GET", "/v1/a/c"))
+	if !strings.Contains(got.Body, `"d41; slo_etag=e"`) || !strings.Contains(got.Body, `"d41;swift_null_version=1"`) {
+		t.Error(got.Body)
+	}
+}
