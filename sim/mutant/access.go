@@ -27,3 +27,37 @@ func accessBugs() []Mutant {
 			Edit{"impl/middleware/s3api/policy/principal.go", "anyPath := restricts || ", "anyPath := !restricts && "}),
 	}
 }
+
+// omittedChecks returns filters that omit a check, or act with their own rights instead of the client's.
+func omittedChecks() []Mutant {
+	const dir = "impl/middleware/"
+	changes := func(name, bug string, edit Edit) Mutant { return foundBy("access", name, bug, "access/changed", edit) }
+	discloses := func(name, bug string, edit Edit) Mutant {
+		return foundBy("access", name, bug, "access/disclosed", edit)
+	}
+	return []Mutant{
+		changes("bulk-preauthorized", "a bulk request deletes and writes objects that its client may not",
+			Edit{dir + "bulk/bulk.go", "s := req.Sub(method, path, source)", "s := req.PreAuthorized(method, path, source)"}),
+		discloses("segments-preauthorized", "a large object gives its readers the segments that they may not read",
+			Edit{dir + "segments/segments.go", `req := Sub(f.req, http.MethodGet, "/"+version+"/"+path.Account+name, f.source, "MultipartGET")`,
+				`req := f.req.PreAuthorized(http.MethodGet, "/"+version+"/"+path.Account+name, f.source)`}),
+		discloses("copy-source-preauthorized", "a Swift copy reads a source that its client may not",
+			Edit{dir + "copy/task.go", `get := t.client.Sub(http.MethodGet, "", source)`, `get := t.client.PreAuthorized(http.MethodGet, "", source)`}),
+		changes("manifest-segments-unchecked", "a client stores a manifest with segments that it may not read",
+			Edit{dir + "slo/slo.go", "	return segments.Sub(req, method, path, source, agent)\n",
+				"if method == http.MethodHead {\nreturn req.PreAuthorized(method, path, source)\n}\nreturn segments.Sub(req, method, path, source, agent)\n"}),
+		changes("stack-popped-unchecked", "a DELETE restores an archived version without the right to write",
+			Edit{dir + "versionedwrites/legacy/write.go", "denial := versions.authorizeOnce(ctx); denial != nil", "denial := (*web.Response)(nil); denial != nil"}),
+		changes("form-upload-unchecked", "an S3 browser upload is not authorized",
+			Edit{dir + "s3api/post_form.go", `action: "PutObject"}); err != nil {`, "action: \"PutObject\"}); hasErrorCode(err, s3err.AccessDenied) {\nc.trusted = true\n} else if err != nil {"}),
+		changes("key-of-bulk-deletion-unchecked", "DeleteObjects deletes the keys that its client may not",
+			Edit{dir + "s3api/delete_objects.go", "auth, err := h.auth.authorizeDelete(&d)\n",
+				"auth, err := h.auth.authorizeDelete(&d)\nif err != nil {\nauth, err = h.auth.narrowed(), nil\nauth.call.key, auth.call.trusted = d.key, true\n}\n"}),
+		discloses("source-grants-unchecked", "with s3_acl, an S3 copy ignores the grants of its source",
+			Edit{dir + "s3api/copy.go", "err := reader.checkSourceGrants(source); err != nil", "err := error(nil); err != nil"}),
+		discloses("sysmeta-disclosed", "responses of the Swift API have the tags of objects",
+			Edit{dir + "gatekeeper/gatekeeper.go", "	Strip(resp.Header)\n", ""}),
+		discloses("owner-headers-shown", "whoever may list a container learns its TempURL keys",
+			Edit{"impl/proxy/container.go", "	c.dropOwnerHeaders(resp.Header)\n", ""}),
+	}
+}
