@@ -55,8 +55,8 @@ func (c *call) providerName() (string, error) {
 	if issuer := c.params.Get("Url"); c.action == "CreateOpenIDConnectProvider" {
 		if !validIssuer(issuer) {
 			return "", invalid("Url", issuer, "the issuer's URL, such as https://login.example.com/realms/acme")
-		} else if u, err := url.Parse(issuer); err != nil || isExposed(u) {
-			return "", invalid("Url", issuer, "an https:// URL, unless its host is localhost or a loopback address")
+		} else if u, err := url.Parse(issuer); err != nil || isExposed(u) && !c.listsIssuer(issuer) {
+			return "", invalid("Url", issuer, "an https:// URL, unless its host is localhost or a loopback address, or oidc_issuers in [filter:iam] names it")
 		}
 		return iamapi.ProviderName(issuer), nil
 	}
@@ -83,13 +83,15 @@ func checkMembers(param string, list []string) error {
 	return nil
 }
 
+// listsIssuer reports whether the operator has named an issuer, or a prefix of its URL.
+func (s *Service) listsIssuer(issuer string) bool {
+	return slices.ContainsFunc(s.issuers, func(prefix string) bool { return strings.HasPrefix(issuer+"/", strings.TrimSuffix(prefix, "/")+"/") })
+}
+
 // createProvider adds a provider. The proxies will send requests to its URL, so the operator must have allowed that.
 func (c *call) createProvider() (_ *result, err error) {
 	r := directory.Record{Document: c.params.Get("Url")}
-	allows := func(prefix string) bool {
-		return prefix == "*" || strings.HasPrefix(r.Document+"/", strings.TrimSuffix(prefix, "/")+"/")
-	}
-	if !c.caller.Reseller && !slices.ContainsFunc(c.issuers, allows) {
+	if !c.caller.Reseller && !slices.Contains(c.issuers, "*") && !c.listsIssuer(r.Document) {
 		return nil, iamapi.Errorf("AccessDenied", "The operator has not allowed the issuer %s. Ask for it to be added to oidc_issuers in [filter:iam].", r.Document)
 	}
 	if r.ClientIDs, err = c.members("ClientIDList"); err != nil {
