@@ -53,6 +53,7 @@ func startKeystoneCluster(ctx context.Context, o options) (conf string, stop fun
 		// TestRBAC sends tokens of ordinary users as service tokens, and expects the default of keystonemiddleware before 13.0.
 		"authtoken": "service_token_roles_required = false",
 	}}
+	cluster.Replace = map[string]string{"default_checksum = true\n": ""} // the schemas of Swift's tests lack CRC64NVME
 	swift, err := admin.StartSwift(o.keystone, cluster)
 	if err != nil {
 		return "", stop, err

@@ -10,7 +10,7 @@
 // With --keystone it instead starts Debian's Keystone and a cluster that uses it, and creates the
 // users there.
 //
-// The last line is a summary: "849 passed, 0 failed, 17 skipped". The exit code is 1 if a test
+// The last line is a summary: "847 passed, 0 failed, 17 skipped". The exit code is 1 if a test
 // failed or none ran, and 2 if the tests cannot be run. Tests that expect a feature that apus
 // implements to be rejected, or a bug of Swift, are listed and counted separately.
 package main

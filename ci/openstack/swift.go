@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,6 +27,8 @@ type SwiftOptions struct {
 	Filters string
 	// Options holds further lines for the section of each filter.
 	Options map[string]string
+	// Replace maps lines of the proxy's configuration to those that take their place.
+	Replace map[string]string
 	// ServiceRole is the role of the proxy's service user, by default admin.
 	ServiceRole string
 }
@@ -112,6 +115,7 @@ func (s *Swift) configure(keystoneURL, login string, o SwiftOptions) error {
 		" s3api tempauth ": " " + cmp.Or(o.Filters, "authtoken s3api s3token keystoneauth") + " ",
 		"tempauth\nreseller_prefix = AUTH, SERVICE\nSERVICE_require_group = service\n": "tempauth\nreseller_prefix = TEMPAUTH\n",
 	}
+	maps.Copy(edits, o.Replace)
 	for filter, lines := range o.Options {
 		edits["[filter:"+filter+"]\n"] = "[filter:" + filter + "]\n" + lines + "\n"
 	}
