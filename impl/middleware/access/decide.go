@@ -73,7 +73,7 @@ func (d decision) withoutPolicies(effects []effect.Effect) Verdict {
 	}
 	for _, e := range effects {
 		if e.Need != effect.Required {
-			continue // a link is decided when it is followed
+			continue // a link is decided when it is followed, and only an owner can have chosen an archive
 		}
 		switch bucket, err := d.facts.Bucket(e.On); {
 		case err != nil:

@@ -45,9 +45,12 @@ func (g *Gate) CheckEffects(ctx context.Context, req *web.Request, a Attempt, au
 	}
 	facts := &lookUp{Gate: g, ctx: ctx, req: req, signature: a.Signature, refused: denial != nil}
 	v := facts.decide(a)
-	if req.Meta.Explain(v.Explain()); v.Allowed() && req.CopyOf != nil {
-		facts.dropCopiedGrants(a.Effects[0].On)
+	if v.Allowed() && req.CopyOf != nil {
+		if err := facts.dropCopiedGrants(a.Effects[0].On); err != nil {
+			v = Verdict{Outcome: Undecided, Err: err}
+		}
 	}
+	req.Meta.Explain(v.Explain())
 	if denial != nil {
 		if !v.Allowed() && v.Outcome != Undecided {
 			return denial // a 401 asks for credentials, and reveals nothing about the policy
@@ -58,14 +61,20 @@ func (g *Gate) CheckEffects(ctx context.Context, req *web.Request, a Attempt, au
 }
 
 // dropCopiedGrants makes a copy private, as in S3, unless the sender may set its ACL. In Swift, a copy has the S3 grants of its source.
-func (l *lookUp) dropCopiedGrants(on effect.Target) {
+func (l *lookUp) dropCopiedGrants(on effect.Target) error {
 	const grants, legacyGrants = "X-Object-Sysmeta-S3api-Acl", "X-Object-Sysmeta-Swift3-Acl"
-	if h := l.req.Header; h[grants] != nil || h[legacyGrants] != nil {
-		if l.who.Class != Unidentified && !Decide(l.who, []effect.Effect{effect.ForAction("PutObjectAcl", on, effect.Incidental)}, l).Allowed() {
-			delete(h, grants)
-			delete(h, legacyGrants)
-		}
+	h := l.req.Header
+	if l.who.Class == Unidentified || h[grants] == nil && h[legacyGrants] == nil {
+		return nil
 	}
+	switch v := Decide(l.who, []effect.Effect{effect.ForAction("PutObjectAcl", on, effect.Incidental)}, l); {
+	case v.Outcome == Undecided:
+		return v.Err
+	case !v.Allowed():
+		delete(h, grants)
+		delete(h, legacyGrants)
+	}
+	return nil
 }
 
 // Allows reports whether the policies alone allow effects.

@@ -26,8 +26,9 @@ func (f *filter) admit(req *web.Request, c *Caller) {
 	if m.User != user {
 		m.User, m.UserID = user, c.Principal.DisplayName
 		if !c.Owner {
+			client := req.Sub(req.Method, req.Path, req.Source) // later filters change the header of req
 			m.WithinLimit = func(account, container string) bool {
-				return f.gate.OwnPoliciesAllow(req, who, effect.OnEveryKey(account, container))
+				return f.gate.OwnPoliciesAllow(client, who, effect.OnEveryKey(account, container))
 			}
 		}
 	}

@@ -248,3 +248,23 @@ func TestDeleteAsyncAuthorizesEverySegment(t *testing.T) {
 		t.Errorf("%d, updates %q", got.Status, q.updates)
 	}
 }
+
+// A manifest can be larger than the limit, which may have been lowered since.
+func TestDeleteAsyncAuthorizesSegmentsBeyondTheLimit(t *testing.T) {
+	q, clock := &queueStore{store: newStore(), status: 202}, &host.Host{Clock: filtertest.NewClock(1_800_000_000)}
+	before, _ := filtertest.Filter(t, New, clock, "", nil)
+	q.put("/seg/a", "aa")
+	q.put("/seg/denied", "aa")
+	putLarge(t, before(q), "/c/o", "["+strings.Repeat(`{"path":"/seg/a"},`, 2*queueFactor)+`{"path":"/seg/denied"}]`)
+	req := filtertest.Request("DELETE", "/v1/a/c/o"+asyncDeleteQuery)
+	req.Authorize = func(_ context.Context, r *web.Request) *web.Response {
+		if strings.HasSuffix(r.Path, "/denied") {
+			return filtertest.Response(403, "no")
+		}
+		return nil
+	}
+	after, _ := filtertest.Filter(t, New, clock, "max_manifest_segments = 1", nil)
+	if got := filtertest.Do(after(q), req); got.Status != 403 || len(q.updates) != 0 {
+		t.Errorf("%d, updates %q", got.Status, q.updates)
+	}
+}

@@ -75,11 +75,14 @@ func (f *filter) authorizeRemoval(ctx context.Context, r *removal, list []segmen
 		return denial
 	}
 	seen := map[string]bool{}
-	for list = slices.Clone(list); len(list) > 0 && len(seen)+len(list) <= queueFactor*int(f.maxSegments); list = list[1:] { // the rest of a larger tree is authorized as it is deleted
+	for list = slices.Clone(list); len(list) > 0; list = list[1:] {
 		s := list[0]
 		if s.data != nil || seen[s.name] {
 			continue
-		} else if seen[s.name] = true; s.nested {
+		}
+		seen[s.name] = true
+		// Only a deletion without async has nested manifests. It authorizes the rest of a larger tree as it goes.
+		if s.nested && len(seen)+len(list) <= queueFactor*int(f.maxSegments) {
 			nested, _, failure := f.loadForDelete(ctx, r.req, s.name, false)
 			if failure != nil && (failure.status == http.StatusUnauthorized || failure.status == http.StatusForbidden) {
 				return web.NewResponse(http.StatusForbidden)

@@ -120,6 +120,7 @@ func TestPermit(t *testing.T) {
 		{key("read/below"), false, false},
 		{key("written"), false, true},
 		{key("dir/a/b"), false, true},
+		{key("dir/"), false, true},
 		{key("dir"), false, false},
 		{Target{Account: "a", Bucket: "c", Key: "written"}, false, false},
 		{Target{Account: "x", Bucket: "b", Key: "written"}, false, false},

@@ -17,7 +17,7 @@ type Permit struct {
 	others   map[Target]*permission
 }
 
-// permission is what a permit holds for one key, or for the keys with a prefix.
+// permission is what a permit holds for one key, or for the keys with a prefix that ends in a slash.
 type permission struct {
 	reads, changes bool
 	// expected describes the objects for which the key has been authorized; see [Permit.Expect].
@@ -51,14 +51,19 @@ func (p *Permit) Covers(on Target, changes bool) bool {
 		have := p.others[on.bucket()]
 		return !changes || have != nil && have.changes || p.first.changes && p.firstKey.bucket() == on.bucket()
 	}
-	for on = on.Current(); ; on.Prefix = true {
-		if have := p.findLocked(on); have != nil && have.allows(changes) {
-			return true
-		} else if on.Key == "" {
-			return false
-		}
-		on.Key = on.Key[:strings.LastIndexByte(on.Key[:len(on.Key)-1], '/')+1]
+	allows := func(key Target) bool {
+		have := p.findLocked(key)
+		return have != nil && have.allows(changes)
 	}
+	if on = on.Current(); allows(on) {
+		return true
+	}
+	for on.Prefix = true; on.Key != ""; on.Key = on.Key[:len(on.Key)-1] {
+		if strings.HasSuffix(on.Key, "/") && allows(on) {
+			return true
+		}
+	}
+	return false
 }
 
 // Expect records that a key may be read only because of its object's metadata. A later read can find another
