@@ -51,7 +51,7 @@ func (g Grants) allow(s Settings, u User, p permission) bool {
 	switch {
 	case g.ACL == "":
 		return false
-	case u == g.Owner, g.ACL == BucketOwnerControl && u == Owner && p != toOwn:
+	case u == g.Owner && u != Anonymous, g.ACL == BucketOwnerControl && u == Owner && p != toOwn:
 		return true
 	case p != toRead, g.ACL.public() && s.Block:
 		return false

@@ -35,7 +35,7 @@ type Bucket struct {
 	Policy *policy.Policy // nil if it has none
 	// RestrictsPublic confines a public policy to the users of the bucket's account.
 	RestrictsPublic bool
-	// Versioned is set once versioning has been enabled, and Archived while the bucket has legacy versioning.
+	// Versioned is set once versioning has been enabled or suspended, and Archived while the bucket has legacy versioning.
 	Versioned, Archived bool
 }
 

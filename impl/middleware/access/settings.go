@@ -56,7 +56,7 @@ type Settings struct {
 
 // Of returns the settings in the info of a bucket. A policy that cannot be parsed denies everything, since it is unknown what it was meant to deny.
 func (s *Settings) Of(name string, have *info.ContainerInfo, log *slog.Logger) Bucket {
-	b := Bucket{Versioned: have.VersionsContainer() != "", Archived: have.HasArchive()}
+	b := Bucket{Versioned: have.VersionsContainer() != "" || have.Sysmeta["versions-enabled"] != "", Archived: have.HasArchive()}
 	stored := chunks.JoinSysmeta(have.Sysmeta, PolicyKey)
 	if stored == "" {
 		return b

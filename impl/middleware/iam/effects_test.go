@@ -153,6 +153,18 @@ func TestDenyInArchiveAppliesInBothAPIs(t *testing.T) {
 	assert.Equal(t, "second", admin.want(200, "GET /data/in/a", "").body)
 }
 
+func TestACLWithoutOwnerIsNotPublic(t *testing.T) {
+	variants(t, func(t *testing.T, owner client) {
+		admin := owner.user("admin", "admin")
+		admin.swift().want(201, "PUT /ownerless", "")
+		admin.swift().want(201, "PUT /ownerless/k", "x")
+		admin.want(200, "PUT /ownerless?acl", "", "X-Amz-Acl", "private")
+		admin.do("PUT /ownerless/k?acl", "", "X-Amz-Acl", "private")
+		owner.with("", "").want(403, "GET /ownerless/k", "")
+		owner.with("", "").want(403, "PUT /ownerless/new", "x")
+	})
+}
+
 func TestExpectedBucketOwnerIsTheCallersAccount(t *testing.T) {
 	variants(t, func(t *testing.T, owner client) {
 		for _, c := range []client{owner, owner.user("reader", "read-only")} {

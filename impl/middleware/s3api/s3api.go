@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 
@@ -54,6 +55,9 @@ var (
 // New constructs the filter from its options.
 func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	s := readSettings(opts)
+	if len(env.After) > 0 && !slices.Contains(env.After, "slo") { // the manifest would become the object's data
+		s.allowMultipart = false
+	}
 	s.publish(env.Info)
 	policies := env.Swift.Policies
 	f := filter{

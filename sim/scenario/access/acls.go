@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"net/http"
 	"slices"
 	"strings"
 )
@@ -11,6 +12,8 @@ var (
 	readActions  = []string{"GetObject", "GetObjectVersion", "GetObject*Tagging", "GetObject*Attributes", "GetObjectRetention", "GetObjectLegalHold"}
 	listActions  = []string{"ListBucket*", "ListMultipartUploadParts"}
 	writeActions = []string{"PutObject", "PutObject*Tagging", "DeleteObject*", "AbortMultipartUpload"}
+	// lockActions are covered too while they lock the object that a writer uploads.
+	lockActions = []string{"PutObjectRetention", "PutObjectLegalHold"}
 	// basicActions are those for which the manual promises that an ACL suffices.
 	basicActions = []string{"GetObject", "PutObject", "DeleteObject", "ListBucket"}
 )
@@ -18,17 +21,28 @@ var (
 // aclAllows decides a need about which the policies are silent.
 func (e evaluator) aclAllows(n need, b bound) bool {
 	usesGrants := e.s3ACL && e.q.api == s3API
+	if slices.Contains(lockActions, n.action) && e.q.method == http.MethodPut && !slices.ContainsFunc(objectSubresources, e.q.query.Has) {
+		return b == possibly && e.aclAllows(n.as("PutObject"), b)
+	}
 	switch {
 	case e.q.who.kind == tempauthOwner:
 		return b == possibly || !usesGrants
 	case b == certainly && (usesGrants || e.q.who.isIAM() || !slices.Contains(basicActions, n.action)):
 		return false
-	case usesGrants:
-		return e.grantsAllow(n)
+	case usesGrants && e.grantsAllow(n):
+		return true
+	case usesGrants && !e.followsLink(n): // Swift's ACLs decide about what the grants do not reach
+		return false
 	}
 	bucket := e.view.bucketOf(n.bucket)
 	aimsAtParts := n.bucket != bucket.name || n.version != nil && n.version.isPart()
 	return e.containerACLsAllow(bucket.settings, n) || aimsAtParts && e.containerACLsAllow(bucket.partSettings, n)
+}
+
+// followsLink reports whether a need is on an object that the request names neither as its key, nor as its source, nor in its body.
+func (e evaluator) followsLink(n need) bool {
+	named := n.bucket == e.q.container && (n.key == e.q.object || strings.Contains(e.q.body, "<Key>"+n.key+"<"))
+	return n.key != "" && !named && n.resource() != e.q.copySource()
 }
 
 func (e evaluator) containerACLsAllow(s settings, n need) bool {

@@ -102,9 +102,12 @@ func (c *comparison) destroyed(b *bucket, old *version, is history) {
 	if current := is.current(); old.id == nullID && b.versioning() != "Enabled" {
 		if current == nil {
 			ways = append(ways, onVersion("DeleteObject", old, false))
-		} else if current.id == nullID {
+		} else if current.id == nullID || c.q.method == http.MethodPut && c.q.query.Has("version-id") { // a restore overwrites it as an upload would
 			ways = append(ways, onKey("PutObject", old.bucket, old.key))
 		}
+	}
+	if old.replaced { // the next write finishes that of the newer one
+		ways = append(ways, onKey("PutObject", old.bucket, old.key), onKey("DeleteObject", old.bucket, old.key))
 	}
 	c.add(fmt.Sprint("destroys ", old), ways...)
 	c.overridesLock(old)
@@ -203,7 +206,11 @@ func (c *comparison) storesLink(old content, v *version) {
 	if old.symlink == v.symlink && old.dlo == v.dlo && (!v.slo || old.bytes == v.bytes) {
 		return
 	}
-	for _, target := range c.view.targets(v.content) {
+	link := v.content
+	if link.symlink == old.symlink { // a POST has added a manifest to it
+		link.symlink = ""
+	}
+	for _, target := range c.view.targets(link) {
 		c.add(fmt.Sprint("links ", v, " to ", target), c.q.who.allAccompanying(c.waysToRead(target))...)
 	}
 }

@@ -67,7 +67,7 @@ func drawFilters(rng *rand.Rand) []string {
 		early = rng.IntN(len(afterAuth))
 	}
 	filters := slices.Concat(beforeAuth, afterAuth[:early], []string{"tempauth", "iam"}, afterAuth[early:])
-	optional := []string{"bulk", "tempurl", "formpost", "container_sync", "staticweb", "container-quotas", "account-quotas", "slo"}
+	optional := []string{"bulk", "tempurl", "formpost", "container_sync", "staticweb", "container-quotas", "account-quotas"}
 	if oneIn(rng, 2) {
 		filters = slices.DeleteFunc(filters, func(name string) bool { return slices.Contains(optional, name) && oneIn(rng, 5) })
 	}

@@ -155,8 +155,10 @@ func (o *observer) readKeys(ctx context.Context, b *bucket) {
 	b.keys = map[string]history{}
 	for _, entry := range o.list(ctx, listing) {
 		v := &version{bucket: b.name, key: entry.Name, id: nullID, swiftID: cmp.Or(entry.VersionID, nullID)}
-		if strings.Contains(s3Versions, "<VersionId>"+v.swiftID+"<") || b.keys[v.key].find(func(newer *version) bool { return newer.id == nullID }) != nil {
+		if strings.Contains(s3Versions, "<VersionId>"+v.swiftID+"<") {
 			v.id = v.swiftID
+		} else if b.keys[v.key].find(func(newer *version) bool { return newer.id == nullID }) != nil {
+			v.id, v.replaced = v.swiftID, true
 		}
 		if v.deleteMarker = strings.Contains(entry.ContentType, "swift_versions_deleted"); v.deleteMarker || o.readVersion(ctx, b, v) {
 			b.keys[v.key] = append(b.keys[v.key], v)

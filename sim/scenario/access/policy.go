@@ -82,7 +82,7 @@ func (p *principal) includes(who *identity, effect string) bool {
 	case p.user != nil:
 		return p.user == who || p.user == who.parent
 	case p.account:
-		return !who.isAnonymous() && (!who.isIAM() || effect == deny)
+		return who.kind == tempauthOwner || who.kind == tempauthUser || !who.isAnonymous() && effect == deny
 	}
 	return true
 }

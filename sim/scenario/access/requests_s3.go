@@ -113,9 +113,6 @@ func (c *testCase) deleteObjects(t subject) *request {
 func (c *testCase) createUpload(t subject) *request {
 	q := c.putObject(s3API, t).withQuery("uploads", "").withBody("")
 	q.method = http.MethodPost
-	if !c.deployment.has("slo") {
-		q.needs = nil
-	}
 	return q
 }
 

@@ -112,8 +112,10 @@ func (e evaluator) permits(n need, b bound) bool {
 		return who.isOwner() && (n.bucket == "" || e.permits(n.as("PutBucketPolicy"), b))
 	case !evaluatesPolicies:
 		return who.kind == tempauthOwner || n.implied || !rules.hasDeny() && e.aclAllows(n, b)
-	case (who.kind == iamRoot || who.kind == tempauthOwner) && matchesPattern("*BucketPolicy", n.action):
+	case who.kind == iamRoot && matchesPattern("*BucketPolicy", n.action):
 		return true
+	case who.kind == tempauthOwner && matchesPattern("*BucketPolicy", n.action): // with s3_acl, only if it has created the bucket
+		return e.aclAllows(n, b)
 	case rules.matches(deny, who, n, !b), who.policy.matches(deny, who, n, !b), who.parent != nil && who.parent.policy.matches(deny, who, n, !b):
 		return false
 	}

@@ -44,6 +44,8 @@ type history []*version
 
 // version is a version of a key, a delete marker, or a part.
 type version struct {
+	// replaced marks a null version that S3 no longer shows, because a Swift request has written a newer one without deleting it.
+	replaced     bool
 	bucket, key  string
 	id, swiftID  string // they differ for an archived null version
 	current      bool

@@ -112,7 +112,7 @@ func (g Grant) covers(user string) bool {
 	case LogDelivery:
 		return strings.TrimPrefix(user[strings.IndexByte(user, ':')+1:], ":") == ".log_delivery"
 	}
-	return g.Grantee == user
+	return g.Grantee == user && user != "" // an ACL gives its rights to "" if it has no owner
 }
 
 // Canned returns the list for a canned ACL; ok is false for an unknown name. owner is the
