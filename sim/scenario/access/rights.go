@@ -112,6 +112,8 @@ func (e evaluator) permits(n need, b bound) bool {
 		return who.isOwner() && (n.bucket == "" || e.permits(n.as("PutBucketPolicy"), b))
 	case !evaluatesPolicies:
 		return who.kind == tempauthOwner || n.implied || !rules.hasDeny() && e.aclAllows(n, b)
+	case who.kind == tempauthOwner && !e.policiesInSwift && e.followsLink(n): // as in the Swift API
+		return b == possibly
 	case who.kind == iamRoot && matchesPattern("*BucketPolicy", n.action):
 		return true
 	case who.kind == tempauthOwner && matchesPattern("*BucketPolicy", n.action): // with s3_acl, only if it has created the bucket
