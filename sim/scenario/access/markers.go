@@ -149,9 +149,13 @@ func (e evaluator) waysToReadSetting(bucket, name string) []need {
 	} else if isSecret(name) {
 		return []need{{action: ownership}} // a key opens nothing while the bucket's policy has a Deny
 	}
+	prefix := e.q.query.Get("prefix")
+	if e.q.query.Has("path") { // it takes the place of the prefix
+		prefix = e.q.query.Get("path")
+	}
 	var ways []need // every listing has the metadata of the container
 	for _, container := range []string{bucket, bucket + segmentsSuffix} {
-		ways = append(ways, listings(container, e.q.query.Get("prefix")+e.q.query.Get("path"), "ListBucket", "ListBucketVersions")...)
+		ways = append(ways, listings(container, prefix, "ListBucket", "ListBucketVersions")...)
 	}
 	return ways
 }
