@@ -49,12 +49,21 @@ func (l *lookUp) decide(a Attempt) Verdict {
 		}
 	}
 	if e := a.Effects[0]; e.Kind == effect.Read && e.On.Part && l.req.Method == http.MethodGet && l.req.Source == ManifestSource {
-		if l.who.Class != Unidentified && l.req.Meta.Permit.Covers(e.On, false) {
-			return Verdict{Outcome: ByPolicy} // the parts of an object are its data
-		}
-		a.Effects = []effect.Effect{{Kind: effect.Read, On: e.On.Current()}} // the manifest's author could read any version
+		return l.decidePartOfManifest(e)
 	}
 	return Decide(l.who, a.Effects, l)
+}
+
+// decidePartOfManifest decides about reading a part for a manifest that the client may read.
+func (l *lookUp) decidePartOfManifest(e effect.Effect) Verdict {
+	if l.who.Class != Unidentified {
+		if l.req.Meta.Permit.Covers(e.On, false) {
+			return Verdict{Outcome: ByPolicy} // the parts of an object are its data
+		} else if bucket, err := l.Bucket(e.On); err == nil && !bucket.Versioned && !bucket.Archived {
+			e.On = e.On.Current() // the manifest of another key names it, but there are no other versions
+		}
+	}
+	return Decide(l.who, []effect.Effect{e}, l)
 }
 
 // ManifestSource is the Source of the sub-requests with which the slo filter reads the segments of a manifest.

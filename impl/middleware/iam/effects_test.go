@@ -118,6 +118,17 @@ func TestPartsBelongToTheirKey(t *testing.T) {
 	})
 }
 
+func TestManifestOfAnotherKeyDoesNotRevealOldVersions(t *testing.T) {
+	owner := start(t, oneNode())
+	owner.multipart("/data/big")
+	owner.byName().swift().want(201, "COPY /data/big?multipart-manifest=get", "", "Destination", "other/same")
+	u := owner.user("u", "read-only", document(statement("Deny", "s3:GetObjectVersion", "*"))).swift()
+	assert.Equal(t, "/data/big", u.want(200, "GET /other/same", "").body)
+	owner.want(200, "PUT /data?versioning", enableVersioning)
+	owner.want(200, "PUT /data/big", "newer")
+	u.want(409, "GET /other/same", "")
+}
+
 func TestExpirerDestroysNoVersionForWhoMayNot(t *testing.T) {
 	variants(t, func(t *testing.T, owner client) {
 		writer := owner.user("writer", string(iamapi.BucketsPolicy([]string{"data", "other"}, false))).swift()

@@ -206,8 +206,8 @@ func (c *comparison) storesLink(old content, v *version) {
 	if old.symlink == v.symlink && old.dlo == v.dlo && (!v.slo || old.bytes == v.bytes) {
 		return
 	}
-	link := v.content
-	if link.symlink == old.symlink { // a POST has added a manifest to it
+	link := v.content // a POST can add a manifest to an object that is a link already
+	if link.slo = link.slo && link.bytes != old.bytes; link.symlink == old.symlink {
 		link.symlink = ""
 	}
 	for _, target := range c.view.targets(link) {
