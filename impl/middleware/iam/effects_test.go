@@ -129,6 +129,15 @@ func TestManifestOfAnotherKeyDoesNotRevealOldVersions(t *testing.T) {
 	u.want(409, "GET /other/same", "")
 }
 
+func TestETagOfAMissingSymlinkTargetIsIgnored(t *testing.T) {
+	variants(t, func(t *testing.T, owner client) {
+		owner.want(200, "PUT /data?versioning", enableVersioning)
+		swift := owner.byName().swift()
+		swift.want(201, "PUT /data/k", "x", "X-Symlink-Target-Etag", "d41d8cd98f00b204e9800998ecf8427e")
+		assert.Equal(t, "x", swift.want(200, "GET /data/k", "").body)
+	})
+}
+
 func TestExpirerDestroysNoVersionForWhoMayNot(t *testing.T) {
 	variants(t, func(t *testing.T, owner client) {
 		writer := owner.user("writer", string(iamapi.BucketsPolicy([]string{"data", "other"}, false))).swift()

@@ -160,6 +160,11 @@ func (f *filter) postVersion(ctx context.Context, client *web.Request, version s
 func (f *filter) newRequest(client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *objectRequest {
 	req := *client
 	req.Header = client.Header.Clone()
+	if req.Header.Get(targetHeader) == "" { // the others then mean nothing, but the link to the version would get them
+		for _, name := range symlinkHeaders[1:] {
+			delete(req.Header, name)
+		}
+	}
 	o := &objectRequest{filter: f, req: &req, version: version, path: path, hidden: bucket.VersionsContainer()}
 	if p := f.policies.ByIndex(bucket.PolicyIndex); p != nil {
 		o.coded = p.EC != nil
