@@ -119,8 +119,12 @@ func withinLimit(req *web.Request, account, archive string) bool {
 }
 
 // bypassesArchive reports whether an S3 DELETE is of a version, which a container with an archive cannot have,
-// or comes from a lifecycle rule. Like the expirer's, that one restores nothing.
+// or comes from a lifecycle rule. Like the expirer's, that one restores nothing. Nor are the parts and markers
+// of S3 uploads archived: their operation is authorized for its key alone, and may have committed already.
 func bypassesArchive(req *web.Request) bool {
+	if req.Meta.S3Versioning && req.Target().Part {
+		return true
+	}
 	id := req.Query().Get("version-id")
 	return req.Meta.S3Versioning && req.Method == http.MethodDelete && (id != "" && id != "null" || req.Header.Get("X-Timestamp") != "")
 }
