@@ -11,6 +11,8 @@ func accessBugs() []Mutant {
 		return Edit{effects, post, post + "\nif " + condition + " {\neffects[0].Kind = Add\n}"}
 	}
 	return []Mutant{
+		foundBy("access", "administrator-ignores-deny", "an IAM administrator deletes through the Swift API what a bucket policy denies it", "access/changed",
+			Edit{"impl/middleware/access/gate.go", "	v := facts.decide(a)\n", "	v := facts.decide(a)\nif req.Owner && v.Outcome == Denied && facts.who.Class == IAM {\nv.Outcome = ByACL\n}\n"}),
 		foundBy("access", "post-expires-version", "a user who may not delete versions destroys one with a Swift POST that sets an expiry", "access/changed",
 			postAddsIf(expiring)),
 		foundBy("access", "post-alters-version", "a user with only PutObject changes the metadata or the bytes of a version with a Swift POST", "access/changed",
@@ -21,8 +23,6 @@ func accessBugs() []Mutant {
 			Edit{"impl/middleware/s3api/copy.go", `append(ofTags, effect.ForAction("PutObjectTagging", on, effect.Incidental))`, "ofTags"}),
 		foundBy("access", "swift-copy-has-no-source", "a Deny on s3:x-amz-copy-source does not apply to a Swift copy", "access/changed",
 			Edit{effects, "effects[0].CopyOf = &r.CopyOf[0]", ""}),
-		foundBy("access", "administrator-ignores-deny", "an IAM administrator deletes through the Swift API what a bucket policy denies it", "access/changed",
-			Edit{"impl/middleware/access/gate.go", "	v := facts.decide(a)\n", "	v := facts.decide(a)\nif req.Owner && v.Outcome == Denied && facts.who.Class == IAM {\nv.Outcome = ByACL\n}\n"}),
 		foundBy("access", "deny-ends-with-path", "a bucket policy's Deny for a user ends when the user's path changes", "access/not-refused",
 			Edit{"impl/middleware/s3api/policy/principal.go", "anyPath := restricts || ", "anyPath := !restricts && "}),
 	}
