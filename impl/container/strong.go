@@ -106,6 +106,7 @@ func (s *Server) voting(method server.Method) server.Method {
 		v, _ := quorum.Parse(resp.Header) // a HEAD has set the state
 		v.Config = quorum.ConfigOf(membership)
 		resp.Header.Set(quorum.Header, v.String())
+		quorum.NameVoters(resp.Header, membership)
 		return resp
 	}
 }

@@ -169,7 +169,8 @@ type call struct {
 	// unansweredRows counts the conditional rows to which no container server has responded.
 	unansweredRows atomic.Int32
 	rowVotes       rowVotes
-	rowUpdates     []update // set by prepareRow
+	membership     caspaxos.Membership // that openVoting has found
+	rowUpdates     []update            // set by prepareRow
 }
 
 type method struct {

@@ -68,6 +68,9 @@ func (c *call) ssync(ctx context.Context) *web.Response {
 // acquireSsync acquires a server-wide SSYNC slot, the partition lock and a per-device slot. It
 // waits only for the last two.
 func (c *call) acquireSsync(ctx context.Context) (release func(), err error) {
+	if c.boolHeader(ssync.UrgentHeader) {
+		return c.dev.LockPartition(ctx, c.policy, c.part, c.s.cfg.ssync.wait)
+	}
 	free := func() {}
 	if c.s.senders != nil {
 		select {

@@ -109,6 +109,7 @@ func (c *call) openVoting(power int, opt diskfile.OpenOptions) (*diskfile.File, 
 			}
 		}
 		if err == nil && (repeated || !c.adoptAfterLoss(f, promise.LostMetadata) && !changed) {
+			c.membership = m
 			return f, c.voteOn(f, s, m, promise), nil
 		}
 		if f != nil {
@@ -175,6 +176,7 @@ func (c *call) getVoting(power int, opt diskfile.OpenOptions) *web.Response {
 		}
 	}
 	resp.Header.Set(quorum.Header, v.String())
+	quorum.NameVoters(resp.Header, c.membership)
 	return resp
 }
 

@@ -34,7 +34,11 @@ type replicas struct {
 var _ metaupdate.Replicas = replicas{}
 
 func (c *call) replicas(t target) replicas {
-	return replicas{c: c, t: t, devices: t.ring.Primaries(t.ring.Partition(c.swift.Hasher.Hash(c.path)))}
+	return replicas{c: c, t: t, devices: slices.Clone(c.primaries(t))}
+}
+
+func (c *call) primaries(t target) []*ring.Device {
+	return c.fan.Primaries(t.ring, t.ring.Partition(c.swift.Hasher.Hash(c.path)))
 }
 
 // Head also returns expired objects: a stale node may have an X-Delete-At that has since been removed.
@@ -67,12 +71,18 @@ func (p replicas) send(ctx context.Context, r fanout.DevicesRequest) []metaupdat
 	r.Devices, r.Entity, r.TxnID = p.devices, p.c.path.String(), p.c.req.Meta.TxnID
 	var responses []metaupdate.Response
 	r.Urgent = r.Urgent && !p.t.policy.Strong // the first majority may not be one of voters
-	results := p.c.fan.ToDevices(ctx, r)
+	toDevices := func() []fanout.Result {
+		if p.t.policy.Strong { // a vote may have passed to another device
+			copy(p.devices, p.c.primaries(p.t))
+		}
+		return p.c.fan.ToDevices(ctx, r)
+	}
+	results := toDevices()
 	if p.t.policy.Strong {
 		votes := fanout.Votes(results)
 		changing := r.Method == http.MethodHead && len(votes) >= swift.Majority(len(results)) && !quorum.Exists(votes)
 		if changing && p.c.fan.EstablishVoters(ctx, r.Nodes, r.Headers[0], r.TxnID) { // the voters were between two configurations
-			results = p.c.fan.ToDevices(ctx, r)
+			results = toDevices()
 		}
 		results = onlyVoters(results)
 	}

@@ -59,7 +59,7 @@ func (c *call) queueEntry() (queueEntry, *web.Response) {
 	queue := c.opts.queue
 	x := queueEntry{container: queue.Container(at, c.swift.Hasher.Hash(c.path))}
 	x.part = containers.Partition(c.swift.Hasher.Hash(swift.Path{Account: queue.Account, Container: x.container}))
-	x.nodes = containers.Primaries(x.part)
+	x.nodes = c.fan.Primaries(containers, x.part)
 	return x, nil
 }
 
@@ -91,7 +91,7 @@ func (c *call) objectWriteHeaders(t target, replicas int, x queueEntry) ([]http.
 	}
 	updated := c.updateTarget(t.container)
 	part := r.Partition(c.swift.Hasher.Hash(updated))
-	containers := r.Primaries(part)
+	containers := c.fan.Primaries(r, part)
 	if len(containers) == 0 || replicas == 0 {
 		return nil, web.NewResponse(http.StatusServiceUnavailable)
 	}

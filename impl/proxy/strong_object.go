@@ -392,7 +392,7 @@ func (c *call) sendRow(t target, containers *ring.Ring, to swift.Path) bool {
 		h.Set(merge.RequireContainer, "true")
 	}
 	part := containers.Partition(c.swift.Hasher.Hash(to))
-	for _, d := range containers.Primaries(part) {
+	for _, d := range c.fan.Primaries(containers, part) {
 		assignContainerUpdate(h, d, part, t.container)
 	}
 	r := &fanout.GetRequest{Method: quorum.MethodSendRow, Entity: c.path.String(), Nodes: c.objectNodes(t, fanout.Reading).Primaries(), TxnID: c.req.Meta.TxnID}

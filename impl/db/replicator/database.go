@@ -252,6 +252,9 @@ func (s *dbTask) revert(ctx context.Context, results []*peer) (removed bool, err
 	if keep, err := s.mustKeep(ctx); keep || err != nil {
 		return false, err
 	}
+	if keep, err := s.mayVote(); keep || err != nil {
+		return false, err
+	}
 	s.maybeSelf = !s.wrongPart && s.handoffDelete > 0 && s.machine.MayBeAlias(s.host.Net, s.device, s.nodes)
 	if !s.enoughReplicas(results) {
 		return false, nil

@@ -17,6 +17,7 @@ import (
 	"apus/impl/db/voters"
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/rare"
 	"apus/impl/ring"
 	"apus/impl/swift"
 )
@@ -54,14 +55,64 @@ func (p *pass) updateMemberships(ctx context.Context) {
 			}
 		}
 	}
-	run := func(work []func()) {
-		rand.Shuffle(len(work), func(i, j int) { work[i], work[j] = work[j], work[i] })
-		for sw := host.StartStopwatch(); len(work) > 0 && sw.Elapsed() < membershipBudget && ctx.Err() == nil; work = work[1:] {
-			work[0]()
+	runWithinBudget(ctx, steps)
+	runWithinBudget(ctx, catchUps)
+}
+
+func runWithinBudget(ctx context.Context, work []func()) {
+	rand.Shuffle(len(work), func(i, j int) { work[i], work[j] = work[j], work[i] })
+	for sw := host.StartStopwatch(); len(work) > 0 && sw.Elapsed() < membershipBudget && ctx.Err() == nil; work = work[1:] {
+		work[0]()
+	}
+}
+
+// handOverAll passes on the votes that the local devices have in partitions of which they are no longer primaries.
+func (p *pass) handOverAll(ctx context.Context) {
+	var steps []func()
+	down := map[string]bool{}
+	for _, self := range p.local {
+		numbers, err := p.voters(self).Partitions()
+		if err != nil {
+			p.host.Log.Error("cannot list the voter memberships of a device", "device", self.Device, "error", err.Error())
+		}
+		for _, number := range numbers {
+			if int64(number) >= int64(p.ring.Partitions()) || slices.Contains(p.ring.Primaries(number), self) {
+				continue
+			} else if p.wants(self, number) {
+				steps = append(steps, func() { p.handOver(ctx, self, number, down) })
+			}
 		}
 	}
-	run(steps)
-	run(catchUps)
+	runWithinBudget(ctx, steps)
+}
+
+// handOver discards the membership of a former primary once it is no longer needed. Until then it keeps its databases.
+func (p *pass) handOver(ctx context.Context, self *ring.Device, number uint32, down map[string]bool) {
+	m := p.maintainer(ctx, self, number, down)
+	m.Bootstrap = false
+	needed, err := m.Leave(func(to int, _ bool) error {
+		err := p.voters(self).WhileMounted(func() error { return p.syncFully(ctx, self, number, p.ring.Slots()[to]) })
+		if err == nil || errors.Is(err, errNotYet) || swift.Is(err, swift.Unavailable) { // a lock may be taken
+			return err
+		}
+		return errors.Join(caspaxos.ErrUnreadable, err)
+	})
+	if !needed && ctx.Err() == nil {
+		rare.VoteGivenUp.Hit()
+		err = errors.Join(err, p.voters(self).Discard(partitionName(number)))
+	}
+	if err != nil && ctx.Err() == nil {
+		p.host.Log.Info("cannot yet hand a vote over", "device", self.Device, "partition", number, "error", err.Error())
+	}
+}
+
+// mayVote reports whether the device may be a voter of the database's partition, and so must keep the database.
+func (s *dbTask) mayVote() (bool, error) {
+	if s.db.container == nil || s.wrongPart || !s.swift.Policies.HasStrong() {
+		return false, nil
+	}
+	m, err := s.voters(s.device).Read(partitionName(s.homePart))
+	return m.Incarnation != "", err
 }
 
 // endMemberships ends the memberships of the local devices, which nothing maintains without a strongly
@@ -96,6 +147,7 @@ func (p *pass) advance(ctx context.Context, self *ring.Device, number uint32, do
 
 func (p *pass) maintainer(ctx context.Context, self *ring.Device, partition uint32, down map[string]bool) *caspaxos.Maintainer {
 	m := &caspaxos.Maintainer{Ring: p.ring.Info().Version, Self: self.ID, Bootstrap: true, Others: p.ring.NonPrimaryIDs(partition)}
+	m.Address, m.Absences = p.ring.Location, &p.absences
 	for _, d := range p.ring.Primaries(partition) {
 		m.IDs = append(m.IDs, d.ID)
 	}
@@ -123,6 +175,9 @@ func (p *pass) maintainer(ctx context.Context, self *ring.Device, partition uint
 	return m
 }
 
+// errNotYet marks the errors of syncFully that are not caused by a fault of the local device.
+var errNotYet = errors.New("a later pass tries again")
+
 // syncFully brings all databases of a partition up to date on another device.
 func (p *pass) syncFully(ctx context.Context, self *ring.Device, number uint32, to *ring.Device) (err error) {
 	dir := &datadir{pass: p, device: self, root: path.Join(p.devices.Root, self.Device, p.kind.datadir)}
@@ -142,7 +197,7 @@ func (p *pass) syncFully(ctx context.Context, self *ring.Device, number uint32, 
 		}
 		x := &peer{dbTask: s, node: to}
 		if x.replicate(ctx); !x.ok {
-			return fmt.Errorf("%s is not up to date on %s/%s", j.file, x.addr(), to.Device)
+			return fmt.Errorf("%s is not up to date on %s/%s; %w", j.file, x.addr(), to.Device, errNotYet)
 		}
 		if p.swift.Policies.IsStrong(s.info.Policy) {
 			err = s.db.container.View(ctx, checkRowsReplicate)
@@ -162,7 +217,7 @@ func checkRowsReplicate(x *broker.ContainerTx) error {
 	}
 	rows, err := x.Tx().ItemsSince(-1, 1)
 	if err == nil && (required || len(rows) > 0) {
-		err = fmt.Errorf("%s has rows that have not moved to their shards yet", x.FileName())
+		err = fmt.Errorf("%s has rows that have not moved to their shards yet; %w", x.FileName(), errNotYet)
 	}
 	return err
 }

@@ -38,6 +38,9 @@ func (p *pass) run(ctx context.Context) error {
 		return err
 	}
 	p.host.Log.Info("Beginning replication run")
+	if p.kind == containers && p.swift.Policies.HasStrong() {
+		p.handOverAll(ctx)
+	}
 	p.replicateAll(ctx, p.jobs(ctx))
 	p.replicateAll(ctx, slices.Values(p.queues.take()))
 	if p.kind == containers && p.swift.Policies.HasStrong() {

@@ -45,6 +45,7 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/caspaxos"
 	"apus/impl/ring"
 	"apus/impl/storage/health"
 	"apus/impl/storage/sweep"
@@ -79,6 +80,7 @@ type Replicator struct {
 	events    *event.Sink
 	broker    store.Config
 	syncCache *syncCache // nil if there is only one pass
+	absences  caspaxos.Absences
 
 	Observer health.Observer // may be nil
 	// Report, if set, receives the stats of each pass.

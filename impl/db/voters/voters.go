@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strconv"
 	"time"
 
 	"apus/impl/assert"
@@ -35,6 +36,20 @@ func (d Device) Read(partition string) (caspaxos.Membership, error) {
 		return caspaxos.Membership{}, err
 	}
 	return m.Membership, nil
+}
+
+// Partitions returns the partitions in which the device has voting state.
+func (d Device) Partitions() (all []uint32, err error) {
+	entries, err := d.FS.ReadDir(d.dir())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if n, invalid := strconv.ParseUint(e.Name(), 10, 32); invalid == nil {
+			all = append(all, uint32(n))
+		}
+	}
+	return all, err
 }
 
 // load returns an empty state for a missing or corrupt file, as on a wiped device.

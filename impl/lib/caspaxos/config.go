@@ -19,9 +19,12 @@ type Config struct {
 	Epoch   int64    `json:"epoch"`
 	Ring    int64    `json:"ring"`    // version of the ring that it was derived from
 	Members []Member `json:"members"` // sorted by ID
+	// Handover and Arrival are nil unless an incumbent has handed over its vote. Earlier releases drop them.
+	Handover *Handover `json:"handover,omitempty"`
+	Arrival  *Arrival  `json:"arrival,omitempty"`
 }
 
-// Equal reports whether r and o are the same configuration, ignoring the ring version.
+// Equal reports whether r and o have the same epoch and members.
 func (r *Config) Equal(o *Config) bool {
 	return r != nil && o != nil && r.Epoch == o.Epoch && slices.Equal(r.Members, o.Members)
 }
@@ -37,6 +40,14 @@ func (r *Config) incarnation(id int) string {
 		return r.Members[at].Incarnation
 	}
 	return ""
+}
+
+// IDs returns the IDs of the members, in order.
+func (r *Config) IDs() (ids []int) {
+	for _, m := range r.Members {
+		ids = append(ids, m.ID)
+	}
+	return ids
 }
 
 // Has reports whether a device is a member.

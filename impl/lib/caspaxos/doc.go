@@ -69,7 +69,7 @@
 //     joined none: it is offered to all of them, and then they join it. Of two offers a
 //     device keeps the one from the newer ring, so two proxies with different rings cannot
 //     both succeed. If they have blocked each other, the devices revert to the older offer.
-//   - When the ring has replaced one member, a proxy or replicator that reaches a quorum of
+//   - When the ring has replaced one member, and that makes no handover (see below), a proxy or replicator that reaches a quorum of
 //     the configuration makes those devices join the next one. A device joins one
 //     configuration per epoch and never goes back, so at most one configuration of an epoch
 //     gets a quorum, and no quorum is left in the previous one. Any quorum of the old
@@ -86,10 +86,28 @@
 //     has that version again, or a newer one, its vote does not count for that name. A catch-up
 //     passes these records on, since the member cannot send what it has discarded.
 //
-// If more than one member was replaced at once, or a majority was wiped, no write can be
-// decided until the replicators have migrated the membership, which they cannot do if no
-// quorum is left. No decision depends on a clock: a proxy whose clock is behind picks the next
+// If more than one member was replaced at once without a handover, or a majority was wiped, no write
+// can be decided until the voters are repaired. No decision depends on a clock: a proxy whose clock is behind picks the next
 // timestamp above the highest that it has seen.
+//
+// # Moving a replica
+//
+// A new member cannot vote before it has been caught up, so replacing a working one would use up the failure that the
+// partition survives. In a strongly consistent policy, a member that the ring has displaced is therefore an incumbent: it
+// keeps its data and its vote while the ring has the device. The primary that is to follow it is its heir.
+//
+//  1. Votes name the members ([HeaderVoters]), and proxies and replicators use the incumbent in place of the
+//     heir ([Config.Substitutes]). A proxy with an older ring finds the heir in the same way afterwards.
+//  2. While all members vote, the incumbent's replicator copies its data to the heir, which may take any time.
+//  3. It moves the other members to the configuration with the heir, and retires ([OpRetire]) once they are a
+//     majority of the old one with it. No quorum is left there, and no competing successor can get one.
+//  4. It catches up the heir alone, which takes only the changes since step 2. Proxies wait for that if they need the heir.
+//
+// Steps 3 and 4 survive the failure of any one device: if it is the incumbent or the heir the others are a quorum, and
+// otherwise the handover completes. The heir has every write and promise for which the incumbent has voted, and every
+// other write is on a majority without it. That holds only for the first incarnation of the heir to vote, which
+// [Handover] names. Several incumbents take turns. The members replace one without a handover if it has left the ring,
+// lost its vote, runs an earlier release, or has not responded for [MaxAbsence].
 //
 // # The survey
 //
@@ -142,6 +160,7 @@
 //
 // TestModel runs these rules with lost, delayed and duplicated messages, wiped devices, ring
 // changes and partition power increases. TestModelWithHastyRingChanges changes rings without waiting for the voters.
+// TestHandovers adds incumbents.
 //
 // # Requesting a conditional write
 //

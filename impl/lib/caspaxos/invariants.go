@@ -38,6 +38,8 @@ func (m *VoterState) checkMembershipRequest(req *Request, before Membership, don
 		assert.That(!s.Joined && s.Config.Equal(req.Config), "an accepted offer is recorded, and makes no voter", req, s)
 	case OpJoin, OpRevert:
 		assert.That(s.Joined && s.Config.Equal(req.Config), "a device that confirms a configuration has joined it", req, s)
+	case OpRetire:
+		assert.That(s.retired() && s.Incarnation != s.Config.Handover.From.Incarnation, "a retired incumbent cannot join its old configuration again", req, s)
 	case OpFence:
 		assert.That(s.Generation > before.Generation, "a fence ends the generation", s)
 	case OpCatchUp:
@@ -46,8 +48,12 @@ func (m *VoterState) checkMembershipRequest(req *Request, before Membership, don
 	}
 }
 
-// completesCatchUp reports whether the sender of req and the earlier ones are a majority or, in a repair, all other members.
+// completesCatchUp reports whether the sender of req and the earlier ones are a majority or, in a repair, all other
+// members, or whether the sender is the device's incumbent.
 func (s Membership) completesCatchUp(req *Request) bool {
+	if req.Config.handsOver(req.From, Member{req.Device, s.Incarnation}) {
+		return true
+	}
 	n := 0
 	for _, member := range req.Config.Members {
 		if member.ID == req.From || s.CatchUpConfig.Equal(req.Config) && slices.Contains(s.CaughtUpBy, member.ID) {
@@ -108,7 +114,7 @@ func (v *Votes) checkStep(step Step) {
 	for _, a := range v.Responses {
 		assert.That(!a.Joined || a.Config == nil || a.Config.Epoch <= step.Config.Epoch, "no step returns to an earlier epoch", step, a.Config)
 	}
-	switch latest := v.latest(); {
+	switch latest := v.Latest(); {
 	case step.Op == Ready:
 		assert.That(v.majorityOf(&step.Config, func(Response) bool { return true }), "a configuration decides only if a majority has joined it", step)
 	case latest == nil || step.NeedsSurvey():

@@ -11,7 +11,7 @@ import (
 )
 
 // Maintainer keeps the voter configuration of a partition in step with the ring. The replicator of
-// each primary runs one.
+// each primary runs one, and so does that of an incumbent.
 type Maintainer struct {
 	IDs  []int // of the ring's primaries, in order
 	Ring int64 // version of that ring
@@ -21,6 +21,11 @@ type Maintainer struct {
 	// Others yields the IDs of the ring's other devices, which must all pass a Survey first. If it is nil, the
 	// caller vouches that they have no data of the partition.
 	Others iter.Seq[int]
+	// Address returns the address of a device, or "" if the ring has none with that ID. If it is nil there are
+	// no handovers, and a displaced member loses its vote at once.
+	Address func(id int) string
+	// Absences, which may be nil, must last longer than a pass.
+	Absences *Absences
 	// Send sends a request to a device. ok is false if that does not respond.
 	Send func(id int, req *Request) (resp Response, ok bool)
 }
@@ -36,7 +41,7 @@ type Lagging struct {
 var ErrStuck = errors.New("the partition has lost its quorum of voters, or its number of replicas has changed; " +
 	"run apus repair-voters")
 
-// Advance moves the voters to the ring's primaries. It returns those that the local device must catch up.
+// Advance moves the voters to the ring's primaries, except for incumbents. It returns those that the local device must catch up.
 func (m *Maintainer) Advance() (lagging []Lagging, err error) {
 	const maxSteps = 3 // those of the first configuration
 	votes := m.poll()
@@ -63,7 +68,7 @@ func (m *Maintainer) Advance() (lagging []Lagging, err error) {
 		return nil, nil
 	}
 	joined := append(votes.joined(&next.Config), next.To...)
-	for _, id := range m.IDs {
+	for _, id := range m.IDs { // an incumbent that needed a catch-up would be none
 		if a, ok := votes.Responses[id]; ok && next.Config.Has(id) && !slices.Contains(joined, id) {
 			lagging = append(lagging, Lagging{id, a.Incarnation, next.Config})
 		}
@@ -95,21 +100,12 @@ func (m *Maintainer) take(op Op, step Step) {
 	}
 }
 
+// poll is Poll, repeated if the voters seem to be stuck; see Votes.Stuck.
 func (m *Maintainer) poll() *Votes {
-	if v := m.query(); !v.Stuck() {
+	if v := m.Poll(); !v.Stuck() {
 		return v
 	}
-	return m.query()
-}
-
-func (m *Maintainer) query() *Votes {
-	v := &Votes{IDs: m.IDs, Ring: m.Ring, Responses: map[int]Response{}}
-	for _, id := range m.IDs {
-		if a, ok := m.Send(id, &Request{Op: OpQuery}); ok {
-			v.Responses[id] = a
-		}
-	}
-	return v
+	return m.Poll()
 }
 
 // CatchUp calls sync, which must send the device all local data, and then notifies the device. It first

@@ -299,7 +299,7 @@ func TestCompetingConfigurations(t *testing.T) {
 		}
 		for id := range 2 {
 			p.down[1-id] = true
-			steps[id] = p.maintainer(2).query().NextStep()
+			steps[id] = p.maintainer(2).Poll().NextStep()
 			p.down[1-id] = false
 		}
 		return p, steps
@@ -311,9 +311,9 @@ func TestCompetingConfigurations(t *testing.T) {
 				require.NoError(t, err)
 			}
 		}
-		next := p.maintainer(2).query().NextStep()
+		next := p.maintainer(2).Poll().NextStep()
 		require.Equal(t, Ready, next.Op)
-		require.Len(t, p.maintainer(2).query().joined(&next.Config), 6)
+		require.Len(t, p.maintainer(2).Poll().joined(&next.Config), 6)
 	}
 	for overtaken := range 5 {
 		p, steps := start()
@@ -326,7 +326,7 @@ func TestCompetingConfigurations(t *testing.T) {
 			return send(id, req)
 		}
 		m.take(OpJoin, steps[0])
-		votes := p.maintainer(2).query()
+		votes := p.maintainer(2).Poll()
 		require.Zero(t, min(len(votes.joined(&steps[0].Config)), len(votes.joined(&steps[1].Config))), "overtaken after %d requests", overtaken)
 		converges(p)
 	}

@@ -18,7 +18,7 @@ type Membership struct {
 	// permit a write.
 	Generation int64 `json:"turn"`
 	// Config is the configuration in which the device votes or, until Joined is set, that it
-	// was offered.
+	// was offered or has retired from.
 	Config *Config `json:"roll,omitempty"`
 	Joined bool    `json:"taken,omitempty"`
 	// Offers counts the offers that the device has accepted. It stays 0 if an earlier release has recorded one.
@@ -95,11 +95,16 @@ func (s Membership) Fence() Membership {
 }
 
 // CatchUp records that member from has sent every object that it had when it was fenced. The
-// device joins the configuration once a quorum has done so. incarnation must be the device's
-// current one.
+// device joins the configuration once a quorum has done so, or the incumbent of its handover.
+// incarnation must be the device's current one.
 func (s Membership) CatchUp(me, from int, incarnation string, r Config, floor swift.Timestamp) (Membership, bool) {
+	inherits := r.handsOver(from, Member{me, incarnation})
 	switch {
-	case incarnation == "" || incarnation != s.Incarnation || r.find(me) < 0 || r.find(from) < 0 || from == me:
+	case incarnation == "" || incarnation != s.Incarnation || !r.Has(me):
+		return s, false
+	case from == me, !r.Has(from) && !inherits:
+		return s, false
+	case inherits && s.Config != nil && s.Config.Ring > r.Ring: // a bootstrap has overtaken the handover
 		return s, false
 	case s.Joined && s.Config.Epoch >= r.Epoch:
 		return s, s.Config.Equal(&r)
@@ -114,7 +119,7 @@ func (s Membership) CatchUp(me, from int, incarnation string, r Config, floor sw
 	if floor.After(s.Floor) {
 		s.Floor = floor
 	}
-	if len(s.CaughtUpBy) >= r.catchUpQuorum() {
+	if inherits || len(s.CaughtUpBy) >= r.catchUpQuorum() {
 		return s.joined(r), true
 	}
 	return s, true

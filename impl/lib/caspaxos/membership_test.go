@@ -105,16 +105,16 @@ func TestRings(t *testing.T) {
 		votes Votes
 		want  Op
 	}{
-		"unchanged":               {Votes{[]int{0, 1, 2}, 9, map[int]Response{0: voter("a"), 2: voter("c")}}, Ready},
-		"one replaced":            {Votes{[]int{0, 1, 3}, 6, two}, OpJoin},
-		"one replaced, old ring":  {Votes{[]int{0, 1, 3}, 5, two}, Wait},
-		"two replaced":            {Votes{[]int{0, 3, 4}, 6, map[int]Response{0: voter("a"), 3: {}, 4: {}}}, Wait},
-		"one replaced, one down":  {Votes{[]int{0, 1, 3}, 6, map[int]Response{0: voter("a"), 3: {}}}, Wait},
-		"one more replica":        {Votes{[]int{0, 1, 2, 3}, 6, map[int]Response{0: voter("a"), 1: voter("b"), 2: voter("c"), 3: {}}}, Wait},
-		"new partition":           {Votes{[]int{0, 1, 2}, 6, map[int]Response{0: {}, 1: {}, 2: {}}}, OpInit},
-		"new partition, one down": {Votes{[]int{0, 1, 2}, 6, map[int]Response{0: {}, 1: {}}}, Wait},
-		"one wiped":               {Votes{[]int{0, 1, 2}, 5, map[int]Response{0: voter("a"), 1: voter("b"), 2: {}}}, Ready},
-		"two wiped":               {Votes{[]int{0, 1, 2}, 5, map[int]Response{0: voter("a"), 1: {}, 2: {}}}, Wait},
+		"unchanged":               {Votes{IDs: []int{0, 1, 2}, Ring: 9, Responses: map[int]Response{0: voter("a"), 2: voter("c")}}, Ready},
+		"one replaced":            {Votes{IDs: []int{0, 1, 3}, Ring: 6, Responses: two}, OpJoin},
+		"one replaced, old ring":  {Votes{IDs: []int{0, 1, 3}, Ring: 5, Responses: two}, Wait},
+		"two replaced":            {Votes{IDs: []int{0, 3, 4}, Ring: 6, Responses: map[int]Response{0: voter("a"), 3: {}, 4: {}}}, Wait},
+		"one replaced, one down":  {Votes{IDs: []int{0, 1, 3}, Ring: 6, Responses: map[int]Response{0: voter("a"), 3: {}}}, Wait},
+		"one more replica":        {Votes{IDs: []int{0, 1, 2, 3}, Ring: 6, Responses: map[int]Response{0: voter("a"), 1: voter("b"), 2: voter("c"), 3: {}}}, Wait},
+		"new partition":           {Votes{IDs: []int{0, 1, 2}, Ring: 6, Responses: map[int]Response{0: {}, 1: {}, 2: {}}}, OpInit},
+		"new partition, one down": {Votes{IDs: []int{0, 1, 2}, Ring: 6, Responses: map[int]Response{0: {}, 1: {}}}, Wait},
+		"one wiped":               {Votes{IDs: []int{0, 1, 2}, Ring: 5, Responses: map[int]Response{0: voter("a"), 1: voter("b"), 2: {}}}, Ready},
+		"two wiped":               {Votes{IDs: []int{0, 1, 2}, Ring: 5, Responses: map[int]Response{0: voter("a"), 1: {}, 2: {}}}, Wait},
 	} {
 		if got := test.votes.NextStep().Op; got != test.want {
 			t.Errorf("%s: %q, want %q", name, got, test.want)

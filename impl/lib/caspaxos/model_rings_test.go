@@ -43,7 +43,7 @@ func (m *model) checkOlderRing() {
 	}
 	stayed := slices.DeleteFunc(slices.Clone(m.rings[last]), func(id int) bool { return !slices.Contains(m.rings[last-1], id) })
 	v := m.votes(last-1, stayed)
-	cfg := v.latest()
+	cfg := v.Latest()
 	if !v.HasQuorum() || cfg.Ring <= v.Ring || cfg.nonMembers(v.IDs) == 0 {
 		return
 	}
@@ -121,7 +121,7 @@ func (m *model) hastyStep() {
 // checkRecovery records a problem if primaries without voters get none once all handoffs are gone.
 func (m *model) checkRecovery() {
 	last := len(m.rings) - 1
-	if m.votes(last, m.rings[last]).latest() != nil {
+	if m.votes(last, m.rings[last]).Latest() != nil {
 		return
 	}
 	for id := range m.devices {
@@ -198,7 +198,7 @@ func TestModelOfFinishedRaces(t *testing.T) {
 		}
 		for down := range ids {
 			v := m.votes(0, slices.Delete(slices.Clone(ids), down, down+1))
-			verdict, _ := v.Evaluate(*v.latest(), func(State) bool { return false })
+			verdict, _ := v.Evaluate(*v.Latest(), func(State) bool { return false })
 			require.Equal(t, Fails, verdict, "seed %d without device %d:\n%s", seed, down, strings.Join(m.log, "\n"))
 		}
 		require.Empty(t, m.check(), "seed %d", seed)

@@ -121,6 +121,8 @@ type Response struct {
 	// Floor and Promises are returned for OpFence, to be passed on with OpCatchUp.
 	Floor    swift.Timestamp `json:"floor"`
 	Promises []Promise       `json:"vows,omitempty"`
+	// HandsOver is false in the responses of earlier releases, whose replicators make no handovers.
+	HandsOver bool `json:"hands_over,omitempty"`
 	// NewestRing and HasData are a device's objections to a Survey.
 	NewestRing int64 `json:"newest_ring,omitempty"`
 	HasData    bool  `json:"has_data,omitempty"`
@@ -132,7 +134,7 @@ func (s Membership) Response(v Promise, now State, seen swift.Timestamp) Respons
 	v = s.withFloor(v)
 	a := Response{
 		Incarnation: s.Incarnation, Config: s.Config, Joined: s.Joined, Generation: s.Generation, Offers: s.Offers, State: now,
-		Doubt: !v.doubt(now.Time).IsZero(), Lost: now.Time.Before(v.Lost), Seen: v.Ballot,
+		Doubt: !v.doubt(now.Time).IsZero(), Lost: now.Time.Before(v.Lost), Seen: v.Ballot, HandsOver: true,
 	}
 	if a.Doubt && !s.Floor.After(now.Time) {
 		a.Acceptors = v.Acceptors

@@ -117,7 +117,7 @@ func (m *Maintainer) continueRepair(votes *Votes, r *Config) (lagging []Lagging)
 // voting. It reports false unless the voters among the primaries are a majority of both configurations, and
 // any two majorities of these share a device. The former primaries must have been reset.
 func (v *Votes) Resize() (Step, bool) {
-	latest := v.latest()
+	latest := v.Latest()
 	if latest == nil || len(latest.Members) == len(v.IDs) || !latest.Equal(v.newest()) {
 		return Step{}, false
 	}
@@ -136,11 +136,12 @@ const (
 	Repairing                    // the replicators are carrying out a repair
 	Unreachable                  // a quorum needs a device that has not responded
 	NeedsRepair                  // no step leads to a quorum in a configuration of the primaries
+	Moving                       // incumbents vote in the places of some primaries
 )
 
 // Condition classifies the voters. The ring must be the newest one.
 func (v *Votes) Condition() Condition {
-	latest, newest := v.latest(), v.newest()
+	latest, newest := v.Latest(), v.newest()
 	switch {
 	case v.repairInProgress() != nil:
 		return Repairing
@@ -154,6 +155,8 @@ func (v *Votes) Condition() Condition {
 		return NeedsRepair
 	case v.Ring < latest.Ring && !latest.hasDevices(v.IDs): // voters follow only a higher version
 		return NeedsRepair
+	case v.Substituted && len(v.joined(latest)) == len(v.IDs):
+		return Moving
 	case latest.hasDevices(v.IDs) && len(v.joined(latest)) == len(v.IDs):
 		return Complete
 	}

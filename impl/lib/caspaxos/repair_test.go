@@ -13,7 +13,7 @@ import (
 	"apus/impl/swift"
 )
 
-func (p *partition) condition() Condition { return p.maintainer(0).query().Condition() }
+func (p *partition) condition() Condition { return p.maintainer(0).Poll().Condition() }
 
 // pass runs the maintainer of each primary once.
 func (p *partition) pass() {
@@ -28,7 +28,7 @@ func (p *partition) pass() {
 
 // beginRepair begins a repair on one device, as a command does that is then killed.
 func (p *partition) beginRepair(t *testing.T, id int, req Request) {
-	r := RepairConfig(p.ids, p.ring, p.maintainer(0).query().newest().Epoch)
+	r := RepairConfig(p.ids, p.ring, p.maintainer(0).Poll().newest().Epoch)
 	req.Op, req.By, req.Config = OpReset, fmt.Sprint("repaired", r.Epoch), &r
 	a, _ := p.maintainer(id).Send(id, &req)
 	require.True(t, a.Done)
@@ -84,10 +84,10 @@ func TestResize(t *testing.T) {
 		p.pass()
 		p.ids, p.ring = tc.to, 2
 		m := p.maintainer(0)
-		step, ok := m.query().Resize()
+		step, ok := m.Poll().Resize()
 		if require.Equal(t, tc.ok, ok, tc); ok {
 			m.take(step.Op, step)
-			require.True(t, m.query().HasQuorum(), tc)
+			require.True(t, m.Poll().HasQuorum(), tc)
 			p.pass()
 			require.Equal(t, Complete, p.condition(), tc)
 		}
@@ -118,7 +118,7 @@ func TestRepairWaitsForAllPrimaries(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	require.False(t, p.maintainer(0).query().HasQuorum())
+	require.False(t, p.maintainer(0).Poll().HasQuorum())
 	p.pass()
 	require.Equal(t, Complete, p.condition())
 }

@@ -34,8 +34,8 @@ type Request struct {
 	Power  int `json:"power"` // partition power of the sender's ring
 
 	Ballot swift.Timestamp `json:"ballot"`         // to be promised
-	By     string          `json:"by,omitempty"`   // the proposer, or a random incarnation for OpInit
-	Config *Config         `json:"roll,omitempty"` // for OpOffer, OpJoin, OpRevert and OpCatchUp
+	By     string          `json:"by,omitempty"`   // the proposer, or a random incarnation for OpInit and OpRetire
+	Config *Config         `json:"roll,omitempty"` // for OpOffer, OpJoin, OpRevert, OpRetire and OpCatchUp
 	// Acceptors lists, for OpPromise, all devices to which the ballot is sent. Only they can accept it.
 	Acceptors []int `json:"acceptors,omitempty"`
 	// Survey, with OpQuery, makes the request one for Surveyed.Handle. Earlier releases only report their state.
@@ -74,7 +74,7 @@ func (m *VoterState) Handle(req *Request, name string, now State, seen swift.Tim
 		if m.Membership.Incarnation == "" {
 			m.setMembership(Membership{Incarnation: req.By, Power: max(req.Power, m.Membership.Power), Generation: m.Membership.Generation + 1})
 		}
-	case OpOffer, OpJoin, OpRevert, OpFence, OpCatchUp, OpResign:
+	case OpOffer, OpJoin, OpRevert, OpFence, OpCatchUp, OpResign, OpRetire:
 		var s Membership
 		if s, done = m.Membership.apply(req, m.NewestRing); done || s.changed(&m.Membership) {
 			if req.Op == OpCatchUp && done {
@@ -112,7 +112,7 @@ func (m *VoterState) Handle(req *Request, name string, now State, seen swift.Tim
 func (s Membership) apply(req *Request, newestRing int64) (Membership, bool) {
 	switch {
 	case req.Op == OpFence:
-		return s.Fence(), s.Joined || s.Config.isRepair()
+		return s.Fence(), s.Joined || s.Config.isRepair() || s.retired()
 	case req.Op == OpResign:
 		return s.Resign(req.Ring)
 	case req.Config == nil, s.precedesRepair(req.Config), req.Op == OpOffer && req.Config.Ring < newestRing:
@@ -121,6 +121,8 @@ func (s Membership) apply(req *Request, newestRing int64) (Membership, bool) {
 		return s.Offer(req.Device, *req.Config)
 	case req.Op == OpRevert:
 		return s.Revert(req.Device, *req.Config)
+	case req.Op == OpRetire:
+		return s.Retire(req.Device, *req.Config, req.By)
 	case req.Op == OpJoin:
 		return s.Join(req.Device, *req.Config)
 	}

@@ -9,9 +9,14 @@ import (
 
 // Votes holds the responses received from a partition's devices.
 type Votes struct {
-	IDs       []int // of the ring's primaries, in order
+	IDs       []int // of the ring's primaries or their substitutes, in order
 	Ring      int64 // version of that ring
 	Responses map[int]Response
+	// Substituted reports that some of IDs are not primaries; see Config.Substitutes.
+	Substituted bool
+
+	substitutes map[int]int
+	known       *Config // the latest according to all devices that Poll has asked
 }
 
 // Further values of Step.Op, which are never sent to a device.
@@ -39,7 +44,7 @@ func (v *Votes) NextStep() Step {
 }
 
 func (v *Votes) nextStep() Step {
-	latest := v.latest()
+	latest := v.Latest()
 	if latest == nil && v.newest().isRepair() {
 		return Step{Op: Wait}
 	}
@@ -74,7 +79,7 @@ func (v *Votes) nextStep() Step {
 
 // HasQuorum reports whether a majority has joined the newest configuration, which need not match the ring.
 func (v *Votes) HasQuorum() bool {
-	latest := v.latest()
+	latest := v.Latest()
 	return latest != nil && len(v.joined(latest)) >= swift.Majority(len(latest.Members))
 }
 
@@ -82,13 +87,13 @@ func (v *Votes) HasQuorum() bool {
 // respond at different times, so a configuration that was created meanwhile appears to have too few
 // voters. Callers must therefore query again before they give up.
 func (v *Votes) Stuck() bool {
-	latest := v.latest()
+	latest := v.Latest()
 	return len(v.Responses) == len(v.IDs) && latest != nil && latest.Ring <= v.Ring && v.NextStep().Op == Wait
 }
 
-// latest returns the newest configuration that any device has joined. Among those of one epoch
+// Latest returns the newest configuration that any device has joined, or nil. Among those of one epoch
 // it picks the one that most devices have joined.
-func (v *Votes) latest() (latest *Config) {
+func (v *Votes) Latest() (latest *Config) {
 	for _, id := range v.IDs {
 		a, ok := v.Responses[id]
 		if !ok || !a.Joined {
@@ -173,10 +178,15 @@ func (v *Votes) revert(r Config, joined []int) Step {
 	return step
 }
 
-// successor returns the configuration that follows r and consists of the ring's current
-// primaries.
+// successor returns the configuration that follows r and consists of v.IDs.
 func (v *Votes) successor(r *Config) Config {
 	next := Config{Epoch: r.Epoch + 1, Ring: max(v.Ring, r.Ring)}
+	if v.Substituted { // the voters have yet to reach that ring
+		next.Ring = max(v.Ring-1, r.Ring)
+	}
+	if r.Arrival != nil && slices.Contains(v.IDs, r.Arrival.ID) {
+		next.Arrival = r.Arrival
+	}
 	for _, id := range v.IDs {
 		incarnation := r.incarnation(id)
 		if a, ok := v.Responses[id]; ok && a.Joined && a.Config.Equal(r) {
@@ -241,7 +251,7 @@ func (v *Votes) evaluate(r Config, holds func(State) bool) (Verdict, State) {
 // Settlement returns the timestamp of the newest reported write if that is chosen, and the devices that need
 // OpSettle: those that are in doubt, or will be once they have the write.
 func (v *Votes) Settlement() (chosen swift.Timestamp, to []int) {
-	r := v.latest()
+	r := v.Latest()
 	if r == nil {
 		return chosen, nil
 	}

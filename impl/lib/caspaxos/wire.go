@@ -11,6 +11,9 @@ const (
 	// once the body has arrived.
 	MethodAccept = "ACCEPT"
 
+	// HeaderVoters accompanies a vote of package quorum. It holds the Config.Summary of the device's configuration.
+	HeaderVoters = "X-Backend-Voters"
+
 	HeaderAccept = "X-Backend-Accept"
 	HeaderBallot = "X-Backend-Ballot"
 	HeaderBy     = "X-Backend-Ballot-By"

@@ -115,6 +115,13 @@ func ConfigOf(m caspaxos.Membership) Config {
 	return Config(strconv.AppendUint(b, sum.Sum64(), 16))
 }
 
+// NameVoters adds the members of the configuration that a device has joined to the header of its response.
+func NameVoters(h http.Header, m caspaxos.Membership) {
+	if m.Joined {
+		h[caspaxos.HeaderVoters] = []string{m.Config.Summary()}
+	}
+}
+
 func (c Config) size() int {
 	text, _, _ := strings.Cut(string(c), ".")
 	n, _ := strconv.Atoi(text) // 0 for no configuration

@@ -116,6 +116,11 @@ func (w *partitionSync) sendSuffixes(ctx context.Context, to *ring.Device, job s
 		return none, ctx.Err()
 	}
 	defer done()
+	return w.transferSuffixes(ctx, to, job, index)
+}
+
+// transferSuffixes is sendSuffixes for a caller that has acquired a transfer.
+func (w *partitionSync) transferSuffixes(ctx context.Context, to *ring.Device, job ssync.Job, index int) (ssync.Result, error) {
 	w.stats.Rsync.Add(1)
 	w.stats.SuffixSync.Add(int64(len(job.Suffixes)))
 	w.Events.EmitCount(event.Count{Name: "suffix.syncs", Value: int64(len(job.Suffixes))})

@@ -73,8 +73,13 @@ func (p *pass) processJob(ctx context.Context, j *repair.Job) {
 		p.Stats.ForDevice(j.Self.Device).Failed(repair.Others(w.nodes, j.Self)...)
 		return
 	}
+	if j.Handoff && w.handOver(ctx) && p.RetryLater(j) {
+		return
+	}
 	if j.BallotsOnly {
-		p.UpdateMembership(ctx, j, w.syncFully)
+		if !j.Handoff {
+			p.UpdateMembership(ctx, j, w.syncFully)
+		}
 		return
 	}
 	shouldReport := true

@@ -67,8 +67,10 @@ func (w *partitionSync) revert(ctx context.Context, theirs map[int][]string) (do
 		return false
 	}
 	w.stats.Success.Add(int64(len(g.tried) - len(g.failed)))
-	if g.readOnly || !w.Handoff {
-		return !g.readOnly && !g.incomplete
+	if g.keepsAll() {
+		return false
+	} else if !w.Handoff {
+		return !g.incomplete
 	}
 	gone, err := w.RemoveHandoff(ctx, w.Job, &w.stats)
 	if err != nil {
@@ -76,6 +78,9 @@ func (w *partitionSync) revert(ctx context.Context, theirs map[int][]string) (do
 	}
 	return gone
 }
+
+// keepsAll reports whether the device sends its data, but removes none.
+func (g *reverter) keepsAll() bool { return g.readOnly || g.Handoff && g.Votes() }
 
 const revertErrorMessage = "Error syncing handoff partition"
 
@@ -89,7 +94,7 @@ func (g *reverter) revertAll(ctx context.Context, theirs map[int][]string) error
 			continue
 		}
 		l := objectLimit{maxObjects: g.maxPerRevert, taken: map[swift.Hash]bool{}}
-		if g.readOnly { // nothing is removed, so every pass would send the same objects
+		if g.keepsAll() { // nothing is removed, so every pass would send the same objects
 			l.maxObjects = 0
 		}
 		for batch := range slices.Chunk(theirs[index], revertBatchSize) {
@@ -151,7 +156,7 @@ func (g *reverter) revertBatch(ctx context.Context, suffixes []string, index int
 		}
 		succeeded++
 	}
-	if g.readOnly || g.forUnmounted && index == diskfile.NoFragment { // the primary's partners would send the tombstones again
+	if g.keepsAll() || g.forUnmounted && index == diskfile.NoFragment { // the primary's partners would send the tombstones again
 		return nil
 	}
 	if err := g.CheckRing(g.Job); err != nil {

@@ -11,7 +11,9 @@ import (
 	"strconv"
 
 	"apus/impl/client/backend"
+	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/object/ssync"
 	"apus/impl/policy"
 	"apus/impl/rare"
 	"apus/impl/ring"
@@ -23,12 +25,13 @@ func (d *Daemon) establishesVoters(pol *policy.Policy) bool {
 	return pol.Strong || d.votesEarly && pol.Index == 0
 }
 
-// UpdateMembership maintains the voter membership of a partition with conditional writes or strong
-// consistency (see package caspaxos). syncFully must give a device the state of every local object,
-// or a newer one.
-func (p *Pass) UpdateMembership(ctx context.Context, j *Job, syncFully func(context.Context, *ring.Device) error) {
+// SyncFunc gives a device the state of every local object, or a newer one. If urgent is set it waits for no other transfer.
+type SyncFunc func(ctx context.Context, to *ring.Device, urgent bool) error
+
+func (p *Pass) maintainer(ctx context.Context, j *Job) *caspaxos.Maintainer {
 	m := &caspaxos.Maintainer{
-		Ring: j.Ring.Info().Version, Self: j.Self.ID, Bootstrap: p.daemon.establishesVoters(j.Policy), Others: j.Ring.NonPrimaryIDs(j.Part),
+		Ring: j.Ring.Info().Version, Self: j.Self.ID, Others: j.Ring.NonPrimaryIDs(j.Part),
+		Bootstrap: p.daemon.establishesVoters(j.Policy) && !j.Handoff,
 		Send: func(id int, req *caspaxos.Request) (caspaxos.Response, bool) {
 			return p.sendVote(ctx, j, id, req)
 		},
@@ -37,6 +40,17 @@ func (p *Pass) UpdateMembership(ctx context.Context, j *Job, syncFully func(cont
 		m.IDs = append(m.IDs, d.ID)
 	}
 	slices.Sort(m.IDs)
+	if j.Policy.Strong {
+		absences, _ := p.daemon.absences.LoadOrStore(j.Policy.Index, &caspaxos.Absences{})
+		m.Address, m.Absences = j.Ring.Location, absences.(*caspaxos.Absences)
+	}
+	return m
+}
+
+// UpdateMembership maintains the voter membership of a partition with conditional writes or strong
+// consistency (see package caspaxos).
+func (p *Pass) UpdateMembership(ctx context.Context, j *Job, syncFully SyncFunc) {
+	m := p.maintainer(ctx, j)
 	all, err := m.Advance()
 	if errors.Is(err, caspaxos.ErrSurvey) {
 		p.daemon.Log(ctx, slog.LevelInfo, err.Error(), j.LogAttrs()...)
@@ -46,12 +60,52 @@ func (p *Pass) UpdateMembership(ctx context.Context, j *Job, syncFully func(cont
 	for _, lagging := range all {
 		to := j.Ring.Slots()[lagging.ID]
 		joined, err := m.CatchUp(lagging, func() error {
-			return j.Device.WhileMounted(j.Policy, func() error { return syncFully(ctx, to) })
+			return j.Device.WhileMounted(j.Policy, func() error { return syncFully(ctx, to, false) })
 		})
 		if rare.SeatRegained.HitIf(joined); err != nil {
 			p.daemon.Log(ctx, slog.LevelInfo, "cannot yet catch up a new voter", append(j.LogAttrs(), slog.String("node", to.ReplicationAddr()+"/"+to.Device), slog.Any("error", err))...)
 		}
 	}
+}
+
+// HandOver passes the vote of a former primary on to its heir, and then discards its voting state. Until that has
+// succeeded, Job.Votes is true. busy reports that the heir has no capacity for the transfer now.
+func (p *Pass) HandOver(ctx context.Context, j *Job, syncFully SyncFunc) (busy bool) {
+	if _, ok := j.ownVote(); !ok || !j.HasBallots {
+		return false
+	}
+	needed, err := p.maintainer(ctx, j).Leave(func(to int, urgent bool) error {
+		err := j.Device.WhileMounted(j.Policy, func() error { return syncFully(ctx, j.Ring.Slots()[to], urgent) })
+		if Unwritable(err) || errors.Is(err, ssync.ErrUnread) || errors.Is(err, host.ErrIO) {
+			return errors.Join(caspaxos.ErrUnreadable, err)
+		}
+		return err
+	})
+	if err != nil && ctx.Err() == nil {
+		p.daemon.Log(ctx, slog.LevelInfo, "cannot yet hand a vote over", append(j.LogAttrs(), slog.Any("error", err))...)
+	}
+	if !needed && ctx.Err() == nil && p.daemon.RingIsCurrent(j) {
+		rare.VoteGivenUp.Hit()
+		if err := j.Device.DiscardBallots(j.Policy, j.Part, j.Ring.PartPower()); err != nil {
+			p.LogLocalError(ctx, j, "cannot discard the voting state of a partition", err)
+		}
+	}
+	return errors.Is(err, ssync.ErrBusy)
+}
+
+// Votes reports whether the device of a handoff may be a voter of a strongly consistent policy. It must then remove nothing.
+func (j *Job) Votes() bool {
+	own, _ := j.ownVote()
+	return own.Incarnation != ""
+}
+
+// ownVote returns the device's membership. It reports false if the policy is not strong, or the device cannot vote on the partition.
+func (j *Job) ownVote() (caspaxos.Response, bool) {
+	if !j.Policy.Strong {
+		return caspaxos.Response{}, false
+	}
+	own, err := j.Device.VotePartition(j.Policy, j.Part, &caspaxos.Request{Op: caspaxos.OpQuery, Device: j.Self.ID, Power: j.Ring.PartPower()})
+	return own, err == nil
 }
 
 // sendVote sends a device a VOTE request for the partition. ok is false if the device does not

@@ -207,7 +207,7 @@ func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring,
 				positions = append(positions, i)
 			}
 		}
-		if !primary && (!exists || len(positions) > 0) {
+		if hasWork := exists || pol.Strong; !primary && (!hasWork || len(positions) > 0) { // without objects, it may have a vote to hand over
 			continue
 		}
 		_, votes := slices.BinarySearch(withBallots, part)

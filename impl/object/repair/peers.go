@@ -184,7 +184,7 @@ func decodeHashes(body string) (map[string]string, error) {
 // Send sends objects of the job's partition to a device. s selects the objects, and may have a
 // callback for those that the device confirms.
 func (p *Pass) Send(ctx context.Context, j *Job, to *ring.Device, s ssync.Job) (ssync.Result, error) {
-	if j.Deferred {
+	if j.Deferred && !s.Urgent {
 		j.queued.Store(true)
 		done, err := p.awaitTurn(ctx, to)
 		if j.queued.Store(false); err != nil {

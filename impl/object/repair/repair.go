@@ -55,6 +55,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"apus/impl/client/backend"
@@ -109,6 +110,7 @@ type Daemon struct {
 	overrides sweep.Overrides
 	// votesEarly has the voters of policy 0 established in advance even if it is eventually consistent.
 	votesEarly bool
+	absences   sync.Map // a *caspaxos.Absences for each policy index
 	runPass    func(context.Context, *Pass) (complete bool)
 }
 

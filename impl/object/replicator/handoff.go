@@ -46,6 +46,10 @@ func (p *pass) revert(ctx context.Context, j *repair.Job) {
 		return
 	}
 	defer done()
+	u := &update{pass: p, Job: j, stats: &repair.Counters{}}
+	if busy := p.HandOver(ctx, j, u.syncFully); busy && p.RetryLater(j) || j.BallotsOnly {
+		return
+	}
 	h := &reverter{pass: p, Job: j, stats: &repair.Counters{}, devs: j.Ring.Primaries(j.Part), failed: map[int]bool{}, full: map[int]bool{}, lacks: map[int]int64{}}
 	found := p.Comparison(j)
 	gone, err := h.run(ctx)
@@ -118,7 +122,7 @@ func (h *reverter) run(ctx context.Context) (gone bool, err error) {
 			return false, err
 		}
 	}
-	if h.readOnly {
+	if h.readOnly || h.Votes() {
 		return false, nil
 	}
 	return h.RemoveHandoff(ctx, h.Job, h.stats)
@@ -156,7 +160,7 @@ func (h *reverter) revertBatch(ctx context.Context, suffixes []string) error {
 			regions[d.Region] = true
 		}
 	}
-	if h.readOnly {
+	if h.readOnly || h.Votes() {
 		return nil
 	}
 	if err := h.CheckRing(h.Job); err != nil {

@@ -12,7 +12,7 @@ import (
 
 // syncFully rehashes all suffixes from disk, ignoring cached hashes, and sends the data that
 // the device lacks. After an error the device may still lack data.
-func (u *update) syncFully(ctx context.Context, to *ring.Device) error {
+func (u *update) syncFully(ctx context.Context, to *ring.Device, urgent bool) error {
 	// A proxy with another ring may have written to the other partition only, or the relinker has missed the device.
 	if err := u.Device.MergeInto(ctx, u.Policy, u.Part, u.Ring.PartPower(), u.NextPartPower() != 0); err != nil {
 		return err
@@ -33,7 +33,7 @@ func (u *update) syncFully(ctx context.Context, to *ring.Device) error {
 		return peer.err
 	}
 	// Equal hashes prove nothing, because they omit the backdated tombstones that votes report.
-	res, err := u.push(ctx, u.Job, to, ssync.Job{Suffixes: suffixes, CatchUp: true})
+	res, err := u.push(ctx, u.Job, to, ssync.Job{Suffixes: suffixes, CatchUp: true, Urgent: urgent})
 	if errors.Is(err, errSentBySsync) {
 		err = nil
 	}

@@ -72,6 +72,9 @@ func (c *conn) begin(j *Job) error {
 	if j.Policy.Strong && j.CatchUp {
 		head = http1.AppendField(head, CatchUpHeader, "True")
 	}
+	if j.Urgent {
+		head = http1.AppendField(head, UrgentHeader, "True")
+	}
 	_ = c.nc.SetWriteDeadline(host.Deadline(c.cfg.NodeTimeout))
 	if _, err := c.nc.Write(append(head, lineEnd...)); err != nil {
 		return err

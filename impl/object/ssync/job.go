@@ -31,6 +31,8 @@ type Job struct {
 	CheckOnly, SendTombstones bool
 	// CatchUp is set if the receiver may become a voter afterwards; see CatchUpHeader.
 	CatchUp bool
+	// Urgent is set if requests may be waiting for that; see UrgentHeader.
+	Urgent bool
 	// Orphaned also offers the .meta files that have no data, with a zero data timestamp. A receiver that has
 	// the object gets them as POSTs.
 	Orphaned bool

@@ -46,6 +46,10 @@ type Receiver struct {
 // request metadata with the same timestamp, which may be the other one.
 const CatchUpHeader = "X-Backend-Ssync-Catch-Up"
 
+// UrgentHeader exempts an SSYNC request from the receiver's limits on concurrent exchanges. It marks the last changes
+// before the receiver takes over a vote, which must not queue behind the other transfers of a rebalance.
+const UrgentHeader = "X-Backend-Ssync-Urgent"
+
 // Limits holds a Receiver's timeout and failure limits.
 type Limits struct {
 	// ClientTimeout applies to each line and each piece of a body.

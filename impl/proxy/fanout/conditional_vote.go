@@ -6,13 +6,16 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"apus/impl/client/backend"
+	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/swift"
 )
@@ -22,7 +25,8 @@ import (
 func (c *conditional) loadPrimaries() {
 	c.iter = c.f.NodesFor(c.r.Ring, c.r.Partition, NodeOptions{Replication: c.r.Replication, Failures: c.r.Failures, Refusals: c.r.Refusals})
 	c.iter.Server, c.iter.Method = cmp.Or(c.server, ServerObject), c.r.Method
-	for i, d := range c.r.Ring.Primaries(c.r.Partition) {
+	c.nodes = nil
+	for i, d := range c.iter.primaries {
 		c.nodes = append(c.nodes, c.iter.withAddr(&Node{Device: d, Index: i, load: c.f.loads.counter(d)}))
 	}
 	slices.SortFunc(c.nodes, func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
@@ -43,13 +47,16 @@ func (c *conditional) establishConfig() (*caspaxos.Votes, *caspaxos.Config) {
 		if v == nil || c.unsupported {
 			return nil, nil
 		}
+		if c.followVoters(v) {
+			continue
+		}
 		next := v.NextStep()
 		if next.NeedsSurvey() && c.r.Strong && survey() != nil {
 			return nil, nil
 		}
 		switch next.Op {
 		case caspaxos.Wait:
-			if c.includeLimited {
+			if c.includeLimited && !c.awaitHeir(v) {
 				return v, nil
 			}
 			c.includeLimited = true
@@ -70,6 +77,36 @@ func (c *conditional) establishConfig() (*caspaxos.Votes, *caspaxos.Config) {
 		}
 	}
 	return nil, nil
+}
+
+// followVoters replaces c.nodes if the votes show that other devices vote, and reports whether it has.
+func (c *conditional) followVoters(v *caspaxos.Votes) bool {
+	if !c.r.Strong {
+		return false
+	}
+	c.f.substitutes.learn(partitionKey{c.r.Ring, c.r.Partition}, v.Latest(), true)
+	if !c.iter.outdated() {
+		return false
+	}
+	c.loadPrimaries()
+	return true
+}
+
+// heirPollInterval is how often a request that needs the vote of an heir asks whether it has one.
+const heirPollInterval = 50 * time.Millisecond
+
+// awaitHeir waits for the end of a handover, if one is in progress. It reports whether there was one, and it has ended.
+func (c *conditional) awaitHeir(v *caspaxos.Votes) bool {
+	if !v.AwaitsHeir() {
+		return false
+	}
+	responders := slices.Sorted(maps.Keys(v.Responses))
+	for sw := host.StartStopwatch(); sw.Elapsed() < c.f.cfg.NodeTimeout && host.Sleep(c.ctx, heirPollInterval) == nil; {
+		if v = c.collectVotes(caspaxos.OpQuery, responders, nil); v != nil && !v.AwaitsHeir() {
+			return true
+		}
+	}
+	return false
 }
 
 // surveyConcurrency limits the concurrent requests of a survey, which covers all devices of the ring.
@@ -114,7 +151,7 @@ type voteReply struct {
 // Once a majority has responded, it waits PostQuorumTimeout for the rest. It returns nil if
 // the client disconnects.
 func (c *conditional) collectVotes(op caspaxos.Op, to []int, fill func(*caspaxos.Request)) *caspaxos.Votes {
-	v := &caspaxos.Votes{Ring: c.r.Ring.Info().Version, Responses: map[int]caspaxos.Response{}}
+	v := &caspaxos.Votes{Ring: c.r.Ring.Info().Version, Responses: map[int]caspaxos.Response{}, Substituted: c.iter.substituted()}
 	p := phase[voteReply]{first: len(c.nodes), method: c.r.Method, writes: true, all: to != nil || c.includeLimited}
 	requests, now := map[*Node]*caspaxos.Request{}, c.r.Now()
 	for _, n := range c.nodes {
@@ -150,7 +187,7 @@ func (c *conditional) requestVote(ctx context.Context, n *Node, req *caspaxos.Re
 	}
 	sw := c.f.startRequest(n, c.r.Method)
 	resp, err := c.f.client.Do(ctx, &backend.Request{
-		Method: caspaxos.MethodVote, Addr: n.addr, Path: c.iter.path(n, c.r.Entity), Header: c.voteHeader(now),
+		Method: caspaxos.MethodVote, Addr: n.addr, Path: n.of.path(n, c.r.Entity), Header: c.voteHeader(now),
 		Body: bytes.NewReader(body), ContentLength: int64(len(body)),
 	})
 	var text []byte

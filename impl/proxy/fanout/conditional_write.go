@@ -267,7 +267,7 @@ func (c *conditional) delete(votes *caspaxos.Votes, voters caspaxos.Config, at s
 func (c *conditional) sendDelete(ctx context.Context, n *Node, h http.Header) *Result {
 	sw := host.StartStopwatch()
 	resp, err := c.f.client.Do(ctx, &backend.Request{
-		Method: caspaxos.MethodAccept, Addr: n.addr, Path: c.iter.path(n, c.r.Entity), Header: h,
+		Method: caspaxos.MethodAccept, Addr: n.addr, Path: n.of.path(n, c.r.Entity), Header: h,
 	})
 	var body []byte
 	if err == nil {

@@ -100,18 +100,19 @@ func (c Config) withDefaults() Config {
 
 // Fanout sends requests to storage nodes.
 type Fanout struct {
-	cfg        Config
-	client     *backend.Client
-	limiter    *limiter
-	timings    timings
-	loads      loads
-	writeLocks keylock.Map // serializes conditional writes per object
-	writeBacks singleflight.Group
-	events     *event.Sink
-	chunks     *backend.Chunks
-	baseCtx    context.Context // canceled by Close
-	cancel     context.CancelFunc
-	background sync.WaitGroup
+	cfg         Config
+	client      *backend.Client
+	limiter     *limiter
+	timings     timings
+	loads       loads
+	substitutes substitutes
+	writeLocks  keylock.Map // serializes conditional writes per object
+	writeBacks  singleflight.Group
+	events      *event.Sink
+	chunks      *backend.Chunks
+	baseCtx     context.Context // canceled by Close
+	cancel      context.CancelFunc
+	background  sync.WaitGroup
 }
 
 // New returns a Fanout that uses client. The caller remains responsible for closing client.
@@ -190,6 +191,9 @@ func (f *Fanout) recordFailure(node *Node, method, path, txn string, sw host.Sto
 func (f *Fanout) recordResponse(node *Node, method, path, txn string, sw host.Stopwatch, resp *web.Response) bool {
 	f.emitResponse(node, method, path, txn, sw, resp)
 	node.noteOutcome(method, resp)
+	if node.of != nil {
+		node.of.learnVoters(resp.Header)
+	}
 	switch status := resp.Status; {
 	case status == http.StatusInsufficientStorage:
 		node.failures.Add(web.NoSpace)

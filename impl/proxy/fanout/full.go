@@ -46,7 +46,7 @@ func (n *Nodes) anyRefusesUploads() bool {
 	l := n.f.limiter
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.mu.nodes) > 0 && slices.ContainsFunc(n.ring.Primaries(n.part), func(d *ring.Device) bool {
+	return len(l.mu.nodes) > 0 && slices.ContainsFunc(n.primaries, func(d *ring.Device) bool {
 		return l.mu.nodes[limitKey{n.withAddr(&Node{Device: d}).key, http.MethodPut}] != nil
 	})
 }

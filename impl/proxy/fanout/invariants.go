@@ -28,9 +28,9 @@ func checkDistinct(results []Result) {
 	assert.That(distinct(results, func(a Result) *Node { return a.Node }), "no device counts twice toward a quorum")
 }
 
-// checkRole asserts that a node is what the ring says.
+// checkRole asserts that a node is what the ring or the voters say.
 func (n *Nodes) checkRole(node *Node) {
-	index := slices.Index(n.ring.Primaries(n.part), node.Device)
+	index := slices.Index(n.primaries, node.Device)
 	assert.That(node.Index == index && node.Handoff == (index < 0), "a node has its role in the ring", node.key, node.Index, index)
 	assert.That(!n.primariesOnly || index >= 0, "a request for the primaries reaches no handoff", node.key)
 }

@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"iter"
 	"log/slog"
 	"maps"
 	"slices"
@@ -24,6 +25,7 @@ type Node struct {
 	load     *atomic.Int64 // this proxy's in-flight requests with bodies to the node's server
 	failures *web.Failures // of the client's request; may be nil
 	refusals *Refusals     // may be nil
+	of       *Nodes        // may be nil
 }
 
 func (n *Node) setAddr() {
@@ -74,8 +76,9 @@ type Nodes struct {
 	f             *Fanout
 	ring          *ring.Ring
 	part          uint32
-	replicas      int // primaries of the partition
-	quorum        int // primaries that a write asks even if they are avoided
+	primaries     []*ring.Device // see Fanout.Primaries
+	replicas      int            // their number
+	quorum        int            // primaries that a write asks even if they are avoided
 	opts          NodeOptions
 	primariesOnly bool
 	displaced     bool // write affinity has put handoffs in the place of primaries
@@ -91,6 +94,7 @@ type Nodes struct {
 		primaries    int     // number of primaries returned
 		pending      []*Node // returned but not yet subtracted from left
 		handoffCount int     // number of handoffs returned
+		epoch        int64   // of the latest voter configuration that a response has named
 	}
 }
 
@@ -99,8 +103,8 @@ func (f *Fanout) Nodes(r *ring.Ring, part uint32) *Nodes { return f.NodesFor(r, 
 
 // NodesFor returns an iterator over a partition's nodes.
 func (f *Fanout) NodesFor(r *ring.Ring, part uint32, opts NodeOptions) *Nodes {
-	devs := r.Primaries(part)
-	n := &Nodes{f: f, ring: r, part: part, replicas: len(devs), quorum: swift.Majority(len(devs)), opts: opts}
+	devs := f.Primaries(r, part)
+	n := &Nodes{f: f, ring: r, part: part, primaries: devs, replicas: len(devs), quorum: swift.Majority(len(devs)), opts: opts}
 	n.mu.left = max(f.cfg.RequestNodes(len(devs)), swift.Majority(len(devs)))
 	if len(opts.Voters) > 0 { // any of the primaries may be needed
 		n.mu.left = max(n.mu.left, len(devs))
@@ -128,11 +132,11 @@ func (n *Nodes) orderLocked(primaries []*ring.Device) {
 	p := n.opts.Preferences
 	var order []*ring.Device
 	if n.opts.Purpose == Writing {
-		order = p.localFirst(primaries, n.ring.Handoffs(n.part))
+		order = p.localFirst(primaries, n.handoffDevices())
 	} else {
 		order = append(order, primaries...)
 		if most := p.deleteHandoffs(primaries); most > 0 {
-			for d := range n.ring.Handoffs(n.part) {
+			for d := range n.handoffDevices() {
 				if p.WriteAffinity.contains(d) {
 					order = append(order, d)
 				}
@@ -161,7 +165,7 @@ func (n *Nodes) orderLocked(primaries []*ring.Device) {
 // never used.
 func (n *Nodes) withAddr(node *Node) *Node {
 	node.setAddr()
-	node.failures, node.refusals = n.opts.Failures, n.opts.Refusals
+	node.failures, node.refusals, node.of = n.opts.Failures, n.opts.Refusals, n
 	if n.opts.Replication {
 		node.addr = node.ReplicationAddr()
 	}
@@ -203,7 +207,7 @@ func (n *Nodes) putBack(nodes []*Node) {
 
 // withPrimaries returns nodes and the primaries that it lacks.
 func (n *Nodes) withPrimaries(nodes []*Node) []*Node {
-	for i, d := range n.ring.Primaries(n.part) {
+	for i, d := range n.primaries {
 		if !slices.ContainsFunc(nodes, func(node *Node) bool { return node.ID == d.ID }) {
 			nodes = append(nodes, n.withAddr(&Node{Device: d, Index: i, load: n.f.loads.counter(d)}))
 		}
@@ -225,7 +229,7 @@ func (n *Nodes) Preferences() Preferences {
 // DeleteHandoffs returns the number of handoffs that a DELETE goes to in addition to the
 // primaries.
 func (n *Nodes) DeleteHandoffs() int {
-	return n.opts.Preferences.deleteHandoffs(n.ring.Primaries(n.part))
+	return n.opts.Preferences.deleteHandoffs(n.primaries)
 }
 
 // Next returns the next node to try.
@@ -338,7 +342,7 @@ func (n *Nodes) handoffsOnly(limit int) *Nodes {
 	defer n.mu.Unlock()
 	n.mu.first = nil
 	n.mu.left = max(n.mu.left, limit)
-	h := &Nodes{Server: n.Server, Method: n.Method, f: n.f, ring: n.ring, part: n.part, opts: n.opts}
+	h := &Nodes{Server: n.Server, Method: n.Method, f: n.f, ring: n.ring, part: n.part, primaries: n.primaries, opts: n.opts}
 	for len(h.mu.first) < limit {
 		node := n.takeLocked()
 		if node == nil {
@@ -386,7 +390,7 @@ func (n *Nodes) fetchLocked() {
 	if n.mu.fetched == nil {
 		n.mu.fetched = map[int]bool{}
 	}
-	for d := range n.ring.Handoffs(n.part) {
+	for d := range n.handoffDevices() {
 		if n.mu.fetched[d.ID] {
 			continue
 		}
@@ -394,6 +398,19 @@ func (n *Nodes) fetchLocked() {
 		n.mu.handoffs = append(n.mu.handoffs, &Node{Device: d, Handoff: true, Index: -1, load: n.f.loads.counter(d)})
 		if len(n.mu.handoffs) >= n.mu.left {
 			return
+		}
+	}
+}
+
+// handoffDevices yields the handoffs. The first are the primaries of the ring for which others substitute.
+func (n *Nodes) handoffDevices() iter.Seq[*ring.Device] {
+	return func(yield func(*ring.Device) bool) {
+		for _, devices := range []iter.Seq[*ring.Device]{slices.Values(n.ring.Primaries(n.part)), n.ring.Handoffs(n.part)} {
+			for d := range devices {
+				if isPrimary := slices.ContainsFunc(n.primaries, func(p *ring.Device) bool { return p.ID == d.ID }); !isPrimary && !yield(d) {
+					return
+				}
+			}
 		}
 	}
 }

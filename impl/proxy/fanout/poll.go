@@ -107,15 +107,29 @@ func (p *Poll) awaitMajority(results []Result) progress { return sufficientIf(p.
 // readPrimaries is like read, but tries harder to reach a quorum of voters. Afterwards Strong no longer
 // depends on its argument, which may then be a part of the results.
 func (p *Poll) readPrimaries(ctx context.Context, nodes []*Node, first int, evaluate func([]Result) progress) []Result {
+	if ordinary := evaluate; p.Strong != nil {
+		evaluate = func(results []Result) progress {
+			if len(results) > 0 && p.Strong(results) && !p.HasMajority(results) {
+				return p.r.Nodes.withoutQuorum()
+			}
+			return ordinary(results)
+		}
+	}
 	results := p.read(ctx, &p.r, nodes, first, evaluate)
 	if p.asked, p.decided = nodes, countPrimaries(results) >= p.Majority(); p.Strong == nil {
 		return results
 	}
 	for n := 0; n < maxWidenings && p.Strong(results) && !p.HasMajority(results); n++ {
+		before := p.r.Nodes
 		if nodes = p.f.widen(ctx, &p.r, nodes, countPrimaries(results)); nodes == nil {
 			break
+		} else if p.r.Nodes != before { // widen may have taken its handoffs too
+			p.r.Nodes, p.handoff = p.r.Nodes.Restart(), nil
+			p.r.Nodes.Method = p.r.Method
+			nodes = p.r.Nodes.withPrimaries(p.primaries())
 		}
 		p.asked, results = nodes, p.read(ctx, &p.r, nodes, len(nodes), evaluate)
+		p.decided = countPrimaries(results) >= p.Majority()
 	}
 	strong := p.Strong(results)
 	p.Strong = func([]Result) bool { return strong }

@@ -44,15 +44,19 @@ type reply struct {
 
 func (f *Fanout) newStrongRead(ctx context.Context, r GetRequest) *strongRead {
 	r.Header = maps.Clone(r.Header) // stragglers may read it
-	s := &strongRead{f: f, r: r, ctx: ctx}
-	for len(s.nodes) < r.Nodes.Replicas() || r.Majority {
+	return &strongRead{f: f, r: r, ctx: ctx, nodes: r.votingNodes()}
+}
+
+// votingNodes takes the nodes of a strong read from r.Nodes: the primaries, and for a majority read the handoffs too.
+func (r *GetRequest) votingNodes() (nodes []*Node) {
+	for len(nodes) < r.Nodes.Replicas() || r.Majority {
 		node, ok := r.Nodes.Next()
 		if !ok || node.Handoff && !r.Majority {
 			break
 		}
-		s.nodes = append(s.nodes, node)
+		nodes = append(nodes, node)
 	}
-	return s
+	return nodes
 }
 
 // Query returns the votes of a quorum on an object, and the IDs of the devices that have cast them. It
@@ -95,7 +99,7 @@ func (f *Fanout) getStrong(ctx context.Context, r GetRequest) *web.Response {
 			if s.anyDigest {
 				break
 			}
-			s.anyDigest, s.nodes = true, r.Nodes.withPrimaries(s.nodes)
+			s.anyDigest, s.nodes = true, s.r.Nodes.withPrimaries(s.nodes)
 		}
 		source = s.prepareRound(replies)
 	}
@@ -218,11 +222,23 @@ func (s *strongRead) round(source *Node, enough func([]reply) bool) []reply {
 		if s.widenings++; s.widenings > maxWidenings || s.ctx.Err() != nil {
 			return nil
 		}
-		primaries := len(slices.DeleteFunc(replies, func(a reply) bool { return a.node.Handoff }))
+		primaries := len(slices.DeleteFunc(slices.Clone(replies), func(a reply) bool { return a.node.Handoff }))
 		if s.nodes = s.f.widen(s.ctx, &s.r, s.nodes, primaries); s.nodes == nil {
 			return nil
 		}
+		source = s.counterpart(source, replies)
 	}
+}
+
+// counterpart returns the node to read from in place of source, after s.nodes may have been replaced. That is a voter that has replied, if any.
+func (s *strongRead) counterpart(source *Node, replies []reply) *Node {
+	if source == nil || slices.Contains(s.nodes, source) {
+		return source
+	}
+	hasVoted := func(n *Node) bool {
+		return slices.ContainsFunc(replies, func(a reply) bool { return a.node.ID == n.ID && a.Config != "" })
+	}
+	return s.nodes[max(0, slices.IndexFunc(s.nodes, hasVoted))]
 }
 
 func (s *strongRead) poll(source *Node, enough func([]reply) bool) []reply {
@@ -245,13 +261,14 @@ func (s *strongRead) poll(source *Node, enough func([]reply) bool) []reply {
 		return replies
 	}
 	var replies []reply
+	r := s.r // stragglers may read it
 	gather(s.ctx, s.f, phase[web.Response]{
 		nodes: s.nodes, first: first, method: s.r.Method,
-		request: func(ctx context.Context, node *Node) *web.Response { return s.request(ctx, node, node == source) },
+		request: func(ctx context.Context, node *Node) *web.Response { return s.request(ctx, r, node, node == source) },
 		evaluate: func(all []*web.Response) progress {
 			switch replies = arrived(all); {
 			case !quorum.Exists(s.votes(replies)):
-				return insufficient
+				return s.r.Nodes.withoutQuorum()
 			case !enough(replies) && s.r.Majority && len(s.rounds) == 0:
 				return sufficient
 			case !enough(replies):
@@ -301,8 +318,8 @@ func (s *strongRead) countLost(replies []reply) {
 }
 
 // request returns a response that has a vote, or nil. Only that of the source has a body.
-func (s *strongRead) request(ctx context.Context, node *Node, isSource bool) *web.Response {
-	r, h := s.r, s.r.Header
+func (s *strongRead) request(ctx context.Context, r GetRequest, node *Node, isSource bool) *web.Response {
+	h := r.Header
 	if !isSource {
 		r.Method, r.RawQuery, h = http.MethodHead, "", transferHeader(h)
 		if h[quorum.OnlyHeader] = []string{"true"}; r.Header[quorum.OverwriteHeader] != nil {

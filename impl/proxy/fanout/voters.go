@@ -30,18 +30,28 @@ func (f *Fanout) EstablishVoters(ctx context.Context, nodes *Nodes, h http.Heade
 	return votes != nil && votes.HasQuorum()
 }
 
-// widen returns the nodes with which a read that has found no quorum among tried may find one, or nil.
-// responded is the number of primaries that have voted.
+// widen follows a read that has found no quorum among tried, of which responded primaries have voted. It returns the nodes with
+// which it may find one, or nil. If other devices turn out to vote, it replaces r.Nodes.
 func (f *Fanout) widen(ctx context.Context, r *GetRequest, tried []*Node, responded int) []*Node {
 	all := r.Nodes.withPrimaries(slices.Clip(tried))
-	if len(all) > len(tried) || responded >= swift.Majority(r.Nodes.Replicas()) && f.EstablishVoters(ctx, r.Nodes, r.Header, r.TxnID) {
+	mayHelp := responded >= swift.Majority(r.Nodes.Replicas()) || r.Nodes.substituted() // substitutes may have retired
+	switch {
+	case r.Nodes.outdated():
+	case len(all) > len(tried):
+		return all
+	case !mayHelp || !f.EstablishVoters(ctx, r.Nodes, r.Header, r.TxnID):
+		return nil
+	case !r.Nodes.outdated():
 		return all
 	}
-	return nil
+	r.Nodes = r.Nodes.Restart()
+	r.Nodes.Method = r.Method
+	return r.Nodes.withPrimaries(r.votingNodes())
 }
 
-// maxWidenings is how often widen can help: with primaries beyond Config.RequestNodes, and with a new configuration.
-const maxWidenings = 2
+// maxWidenings is how often widen can help: with substitutes, with primaries beyond Config.RequestNodes, with a
+// new configuration, and with the heir of a substitute.
+const maxWidenings = 4
 
 // transfer passes the export of one replica to another, and returns the latter's result. A failure of the
 // source counts against no node, because a receiver cannot tell it from its own.

@@ -284,6 +284,19 @@ func (d *Device) removeBallots(p *policy.Policy, objects []RemoteState) error {
 	})
 }
 
+// DiscardBallots ends the device's voter membership in a partition of a ring with the given power.
+func (d *Device) DiscardBallots(p *policy.Policy, partition uint32, power int) error {
+	hash := firstHash(partition, power)
+	return wrapError("diskfile.DiscardBallots", d.ballotsFile(p, partition), d.withBallotsTable(p, false, func(t *ballotsTable) error {
+		if _, found, err := t.find(hash, power); err != nil {
+			return err
+		} else if !found {
+			return t.discardCorrupt(hash)
+		}
+		return t.discard(partition)
+	}))
+}
+
 // NewIncarnation returns a random incarnation ID for a device's voting state.
 func NewIncarnation() string { return rand.Text() }
 

@@ -27,6 +27,7 @@ const (
 	RingsDiffer       FindingKind = "rings_differ"
 	ProxyRingsDiffer  FindingKind = "proxy_rings_differ"
 	ProxyHashDiffers  FindingKind = "proxy_hash_differs"
+	VotersMoving      FindingKind = "voters_moving"
 	VotersIncomplete  FindingKind = "voters_incomplete"
 	DevicesFull       FindingKind = "devices_full"
 	RiskySetting      FindingKind = "risky_setting"
@@ -36,7 +37,7 @@ const (
 // bySeverity lists the kinds of findings, the most serious first.
 var bySeverity = [...]FindingKind{
 	VotersLost, VotersUnreachable, VotersRepairing, VotersMissing, VotersOutdated,
-	ProxyHashDiffers, RingsDiffer, ProxyRingsDiffer, VotersIncomplete, DevicesFull, RiskySetting, EarlierRelease,
+	ProxyHashDiffers, RingsDiffer, ProxyRingsDiffer, VotersIncomplete, VotersMoving, DevicesFull, RiskySetting, EarlierRelease,
 }
 
 // Finding is something other than a replica that keeps clients from being served, or may do so.

@@ -67,6 +67,20 @@ func (r *Ring) Votes(p uint32) *caspaxos.Votes {
 	return v
 }
 
+// actingVotes is like Votes, but has the incumbents that still vote in the places of some primaries.
+func (r *Ring) actingVotes(p uint32, voting Voting) *caspaxos.Votes {
+	v := r.Votes(p)
+	if v == nil || voting != AllRequests {
+		return v
+	}
+	m := caspaxos.Maintainer{IDs: v.IDs, Ring: v.Ring, Self: v.IDs[0], Address: r.Ring.Location}
+	m.Send = func(id int, _ *caspaxos.Request) (caspaxos.Response, bool) {
+		disk, responded := r.Disks[id]
+		return r.Membership(r.Ring.Slots()[id], p).Response(caspaxos.Promise{}, caspaxos.State{}, swift.Timestamp{}), responded && disk.Unusable == ""
+	}
+	return m.Poll()
+}
+
 // Survey calls query, which sets r.Disks. Devices respond at different times, so voters that join meanwhile
 // can look like the survivors of a lost quorum. A partition therefore needs a repair only if a second query agrees.
 func (r *Ring) Survey(query func()) {
@@ -82,8 +96,10 @@ func (r *Ring) Survey(query func()) {
 func (r *Ring) stuckPartitions() map[uint32]bool {
 	stuck := map[uint32]bool{}
 	for p := range uint32(r.Ring.Partitions()) {
-		if v := r.Votes(p); v != nil && v.Condition() == caspaxos.NeedsRepair {
-			stuck[p] = true
+		for _, voting := range []Voting{ConditionalWrites, AllRequests} {
+			if v := r.actingVotes(p, voting); v != nil && v.Condition() == caspaxos.NeedsRepair {
+				stuck[p] = true
+			}
 		}
 	}
 	return stuck
@@ -112,7 +128,7 @@ func (c *Cluster) Voting(r *Ring) Voting {
 
 // VoterCondition returns the condition of a partition's voters. A primary of an earlier release counts as unreachable.
 func (r *Ring) VoterCondition(p uint32, voting Voting) caspaxos.Condition {
-	if v := r.Votes(p); v != nil {
+	if v := r.actingVotes(p, voting); v != nil {
 		return r.condition(p, v, voting)
 	}
 	return caspaxos.Unreachable
@@ -171,6 +187,8 @@ func (r *Ring) VoterFindings(voting Voting) (out []Finding) {
 		{Kind: VotersOutdated, Text: "the voters of %s cannot follow the ring, as after a change of the replica count, and conditional writes get 503", Remedy: repair},
 		{Kind: VotersIncomplete, Text: "some primaries do not vote yet in %s, where one more failure gives " + requests + " 503",
 			Remedy: wait + " Until then, replace no disk and change no ring."},
+		{Kind: VotersMoving, Text: "replicas of %s are moving, and their former primaries vote until they have arrived",
+			Remedy: wait + " Until then, remove no working device from the ring."},
 	} {
 		if f.Partitions = partitions[f.Kind]; len(f.Partitions) > 0 {
 			f.Ring, f.Text = r.Name, fmt.Sprintf(f.Text, fmt.Sprintf("%d of %d partitions", len(f.Partitions), r.Ring.Partitions()))
@@ -183,7 +201,7 @@ func (r *Ring) VoterFindings(voting Voting) (out []Finding) {
 // voterFinding returns the kind of finding for a partition, or "". A device that is down is reported by itself,
 // so it counts only if no quorum is left.
 func (r *Ring) voterFinding(p uint32, voting Voting) FindingKind {
-	v := r.Votes(p)
+	v := r.actingVotes(p, voting)
 	if v == nil {
 		return ""
 	}
@@ -194,6 +212,8 @@ func (r *Ring) voterFinding(p uint32, voting Voting) FindingKind {
 		return VotersOutdated
 	case c == caspaxos.NeedsRepair:
 		return VotersLost
+	case c == caspaxos.Moving:
+		return VotersMoving
 	case c == caspaxos.Complete, voting != AllRequests && v.Condition() == caspaxos.Unused:
 		return ""
 	case c == caspaxos.Unreachable:

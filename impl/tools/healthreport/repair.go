@@ -47,6 +47,9 @@ func (r *repair) run(ctx context.Context) {
 		}
 	}
 	r.print("already repairing", r.pending, "")
+	if !r.dryRun {
+		r.releaseFormerVoters(ctx, chosen)
+	}
 	chosen = r.whereSafe(chosen, func(uint32) error { return nil })
 	effects := r.effects(chosen)
 	if r.dryRun {
@@ -145,6 +148,18 @@ func (r *repair) begin(ctx context.Context, partitions []uint32) []uint32 {
 		req.Op, req.Config, req.ForgetLosses = caspaxos.OpReset, &config, r.forgetLosses
 		return r.sendAll(ctx, p, votes.IDs, req)
 	})
+}
+
+// releaseFormerVoters lets former primaries hand off data that they keep for a vote which they can never hand over.
+func (r *repair) releaseFormerVoters(ctx context.Context, partitions []uint32) {
+	if r.voting != health.AllRequests || r.status.CheckRepairable() != nil {
+		return
+	}
+	for _, p := range partitions {
+		if r.status.VoterCondition(p, r.voting) == caspaxos.NeedsRepair && r.status.CheckDrained(p) != nil {
+			_, _ = r.resetFormerVoters(ctx, p) // the partition is refused in any case, and the next run tries again
+		}
+	}
 }
 
 // resetFormerVoters ends the memberships of the devices that are not primaries. It returns a request with their promises.
