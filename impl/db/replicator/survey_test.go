@@ -21,6 +21,9 @@ func TestNewPrimariesVoteOnlyAfterTheHandoff(t *testing.T) {
 		require.True(t, hasVoter(c.nodes[0]))
 
 		c.ring = c.ringOf(3, 4, 5).WithInfo(ring.Info{Version: 4})
+		for _, former := range c.nodes[:3] { // or they would hand their votes over
+			require.NoError(t, former.voters().Discard(""))
+		}
 		for _, former := range c.nodes[:3] {
 			require.False(t, hasVoter(c.nodes[3]), "node %d still has the database", former.id)
 			former.pass()

@@ -87,7 +87,7 @@ func (m *Maintainer) Leave(sync Sync) (needed bool, err error) {
 		return false, err
 	case latest.retires(Member{m.Self, own.Incarnation}): // an earlier attempt was interrupted
 		return m.retire(*latest, sync)
-	case !latest.Has(m.Self), votes.Stuck():
+	case !latest.counts(m.Self, own), votes.Stuck():
 		return false, err
 	}
 	heir, ready := votes.heirOf(m.Self)
@@ -95,6 +95,12 @@ func (m *Maintainer) Leave(sync Sync) (needed bool, err error) {
 		return true, err
 	}
 	return m.handOver(heir, sync)
+}
+
+// counts reports whether a device is a member that votes, or has yet to be caught up.
+func (r *Config) counts(id int, a Response) bool {
+	listed := r.incarnation(id)
+	return r.Has(id) && (a.Joined || slices.Contains([]string{"", a.Incarnation}, listed))
 }
 
 // heirOf returns the primary that is to get the vote of an incumbent. It reports false unless all members vote,

@@ -66,10 +66,11 @@ type model struct {
 	stalled  bool            // replication pauses until the new device is a voter
 	problems []string
 
-	hasty    bool           // rings change at any time, proxies have any of them, and bootstraps begin with a survey
-	reliable bool           // no message is lost or delayed
-	settled  []int          // writes that devices were told are chosen
-	counts   map[string]int // of events that the tests must cover
+	hasty     bool           // rings change at any time, proxies have any of them, and bootstraps begin with a survey
+	handovers bool           // displaced members are incumbents
+	reliable  bool           // no message is lost or delayed
+	settled   []int          // writes that devices were told are chosen
+	counts    map[string]int // of events that the tests must cover
 }
 
 func (m *model) logf(format string, args ...any) { m.log = append(m.log, fmt.Sprintf(format, args...)) }
@@ -177,15 +178,21 @@ func (d *device) join(id int, r Config) (done bool) {
 // reachQuorum queries the devices and performs membership steps until a configuration can
 // decide.
 func (m *model) reachQuorum(yield func(struct{}) bool, ring int) (*Votes, *Config) {
-	surveyed := !m.hasty
+	surveyed, ids := !m.hasty, m.rings[ring]
 	for range 8 {
-		v := &Votes{IDs: m.rings[ring], Ring: int64(ring + 1), Responses: map[int]Response{}}
+		v := &Votes{IDs: ids, Ring: int64(ring + 1), Responses: map[int]Response{}, Substituted: !slices.Equal(ids, m.rings[ring])}
 		for _, id := range v.IDs {
 			if a, ok := m.call(yield, id, m.powers[ring], func(d *device) Response { return m.response(d, true) }); ok {
 				v.Responses[id] = a
 			}
 		}
+		if ids = m.votersFor(ring, v); !slices.Equal(ids, v.IDs) {
+			continue
+		}
 		next := v.NextStep()
+		if next.NeedsSurvey() && m.handovers && !m.reliable { // TestModelWithHastyRingChanges has the survey
+			break
+		}
 		if next.NeedsSurvey() && !surveyed {
 			if surveyed = m.survey(yield, ring); !surveyed {
 				break

@@ -25,6 +25,9 @@ func TestNewPrimariesVoteOnlyAfterTheHandoff(t *testing.T) {
 		}
 
 		c.ring = ringOf(6, 3, 4, 5).WithInfo(ring.Info{Version: 4})
+		for _, former := range c.nodes[:3] { // or they would hand their votes over
+			former.vote(part, caspaxos.Request{Op: caspaxos.OpReset, By: "reset"})
+		}
 		for _, former := range c.nodes[:2] {
 			require.False(t, hasVoter(c.nodes[3]), "node %d still has the object", former.i)
 			former.pass()

@@ -189,12 +189,33 @@ func TestRepairAfterTwoEmptiedDisks(t *testing.T) {
 	})
 }
 
-// The former primaries have a write that the remaining one has missed.
+// discardVotes ends the memberships of some nodes, which earlier releases do when they hand a partition off.
+func (c *strongCluster) discardVotes(nodes ...*trial.Machine) {
+	for _, m := range nodes {
+		require.NoError(c.t, m.FS().RemoveAll("/srv/node/d1/ballots/objects"))
+	}
+}
+
+// The former primaries hand their votes over, one after the other.
+func TestTwoRingChangesNeedNoRepair(t *testing.T) {
+	withStrongPolicy(t, 5, threeReplicas, func(t *testing.T, c *strongCluster) {
+		c.place("object", 0, 3, 4)
+		c.expect(healthreport.RepairVoters, "", 0, "No partition needs")
+		c.requireService("moving")
+		c.replicate(3)
+		c.requireHealthy()
+		c.Nodes[0].Stop(daemon.ObjectServer)
+		c.requireService("moved")
+	})
+}
+
+// The former primaries have lost their votes, and have a write that the remaining one has missed.
 func TestRepairAfterTwoRingChanges(t *testing.T) {
 	withStrongPolicy(t, 5, threeReplicas, func(t *testing.T, c *strongCluster) {
 		c.Nodes[0].Stop(daemon.ObjectServer)
 		c.Must("PUT", "/v1/AUTH_a/c/late", "acknowledged")
 		c.Nodes[0].Start(daemon.ObjectServer)
+		c.discardVotes(c.Nodes[1:3]...)
 		c.place("object", 0, 1, 3)
 		c.install("object", c.next("object", 0, 3, 4), c.Proxy, c.Nodes[0], c.Nodes[2], c.Nodes[3], c.Nodes[4])
 		c.expect(healthreport.RepairVoters, "", 1, "unlike 10.0.0.2:6200 (version")
@@ -361,6 +382,10 @@ func TestRepairAfterReplacedBuilder(t *testing.T) {
 				c.replicate(3)
 				c.requireReads(http.StatusServiceUnavailable)
 				require.Equal(t, map[string][]uint32{"object voters_lost": {0, 1}}, c.findings())
+				if !tt.empty { // the former primaries take the ring for a late one, until the command ends their votes
+					c.expect(healthreport.RepairVoters, "--wait 0", 1, "wait until it has handed them off")
+					c.replicate(1)
+				}
 				c.expect(healthreport.RepairVoters, "--wait 0", 1, "object: repairing 2 partitions")
 				c.replicate(2)
 				require.Empty(t, c.findings())
@@ -375,6 +400,7 @@ func TestRepairAfterReplacedBuilder(t *testing.T) {
 func TestFirstVotersNeedADeviceThatIsDown(t *testing.T) {
 	withStrongPolicy(t, 7, threeReplicas, func(t *testing.T, c *strongCluster) {
 		c.Nodes[6].Stop(daemon.ObjectServer)
+		c.discardVotes(c.Nodes[:3]...)
 		c.place("object", 3, 4, 5)
 		c.replicate(3)
 		c.requireReads(http.StatusServiceUnavailable)
