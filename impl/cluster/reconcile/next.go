@@ -313,8 +313,9 @@ func (r *ringState) keepDevices() {
 // maxSteps exceeds the steps of any change, which are about as many as the replicas, or as the failed disks.
 const maxSteps = 500
 
-// converge takes all steps of a ring. It returns their number and the replicas that they move.
-func converge(r *ringState) (steps, moved int, err error) {
+// converge takes all steps of a ring. It returns their number and the replicas that they move. It calls each
+// function in visit after every step.
+func converge(r *ringState, visit ...func()) (steps, moved int, err error) {
 	for ; steps < maxSteps; steps++ {
 		trial := r.builder.Clone()
 		c, err := Step(trial, r.targets)
@@ -324,6 +325,9 @@ func converge(r *ringState) (steps, moved int, err error) {
 			return steps, moved, nil
 		}
 		r.builder, moved = trial, moved+c.Moved
+		for _, f := range visit {
+			f()
+		}
 	}
 	return steps, moved, fmt.Errorf("the %s ring is not balanced after %d steps", r.Name, maxSteps)
 }

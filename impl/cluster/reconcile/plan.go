@@ -34,10 +34,25 @@ type Plan struct {
 type RingPlan struct {
 	Name string `json:"name"`
 	// Policy is the name of the storage policy of an object ring.
-	Policy   string    `json:"policy,omitempty"`
+	Policy string `json:"policy,omitempty"`
+	// Tolerances describes the end of the change, and During its worst moment.
+	Tolerances
+	During Tolerances `json:"during"`
+}
+
+// Tolerances holds the Tolerance for each kind of failure domain. Devices that have already failed come on top of it.
+type Tolerances struct {
 	Machines Tolerance `json:"machines"`
 	Zones    Tolerance `json:"zones"`
 	Disks    Tolerance `json:"disks"`
+}
+
+func (t Tolerances) min(o Tolerances) Tolerances {
+	return Tolerances{t.Machines.min(o.Machines), t.Zones.min(o.Zones), t.Disks.min(o.Disks)}
+}
+
+func (t Tolerance) min(o Tolerance) Tolerance {
+	return Tolerance{min(t.Data, o.Data), min(t.Writes, o.Writes)}
 }
 
 // Tolerance is the number of failures after which every partition still has its data, and still accepts writes.
@@ -79,8 +94,15 @@ func (p *Plan) addRing(r *ringState, of *policy.Policy, space *space) error {
 		return fmt.Errorf("%s needs %d disks, and only %d would be in use; add disks first", title(r, of), r.Replicas, usable)
 	}
 	before, need := placementOf(r.builder), needs(r.Replicas, of)
+	var stages []Tolerances // a partition keeps the placement before a step until its replica has arrived
+	note := func() { stages = append(stages, placementOf(r.builder).without(r.failed()).tolerances(need)) }
 	if r.pending {
-		steps, _, err := converge(r)
+		visit := func() {}
+		if before.rows != nil {
+			note()
+			visit = note
+		}
+		steps, _, err := converge(r, visit)
 		if err != nil {
 			return err
 		} else if before.rows != nil {
@@ -95,7 +117,11 @@ func (p *Plan) addRing(r *ringState, of *policy.Policy, space *space) error {
 	if err != nil {
 		return err
 	}
-	result := RingPlan{Name: r.Name, Machines: after.tolerance(need, byMachine), Zones: after.tolerance(need, byZone), Disks: after.tolerance(need, byDisk)}
+	result := RingPlan{Name: r.Name, Tolerances: after.tolerances(need)}
+	result.During = result.Tolerances
+	for _, stage := range stages {
+		result.During = result.During.min(stage)
+	}
 	if of != nil {
 		result.Policy = of.Name
 	}
@@ -128,7 +154,7 @@ func (p *Plan) addRisks(name string, before placement, after RingPlan, need Tole
 		}
 		return
 	}
-	switch least := before.survivors(r.failed()); {
+	switch least := before.without(r.failed()).survivors(); {
 	case least < need.Data:
 		risk("would lose data: some partitions have only %d of the %d replicas that they need on other disks", least, need.Data)
 	case least < swift.Majority(r.Replicas):
@@ -142,6 +168,8 @@ func (p *Plan) addRisks(name string, before placement, after RingPlan, need Tole
 		risk("would accept writes with fewer machines down: %d instead of %d", after.Machines.Writes, machines.Writes)
 	case after.Zones.Data < zones.Data:
 		risk("would survive the loss of fewer zones: %d instead of %d", after.Zones.Data, zones.Data)
+	case after.During.Machines != after.Machines.min(before.without(r.failed()).tolerance(need, byMachine)):
+		risk("would survive the failure of fewer machines while data moves than before or afterwards")
 	}
 }
 
@@ -149,10 +177,11 @@ func (p *Plan) addRisks(name string, before placement, after RingPlan, need Tole
 type placement struct {
 	rows    [][]int
 	devices []builder.Device // by ID
+	lost    []bool           // by ID; nil if no device has failed
 }
 
 func placementOf(b *builder.Builder) placement {
-	p := placement{rows(b), make([]builder.Device, b.DevSlots())}
+	p := placement{rows: rows(b), devices: make([]builder.Device, b.DevSlots())}
 	for _, d := range b.Devices() {
 		p.devices[d.ID] = d
 	}
@@ -163,6 +192,29 @@ func byDisk(d *builder.Device) string    { return fmt.Sprint(d.ID) }
 func byMachine(d *builder.Device) string { return d.IP }
 func byZone(d *builder.Device) string    { return fmt.Sprint(d.Region, "-", d.Zone) }
 
+// without returns the placement in which some devices have failed.
+func (p placement) without(failed func(*ring.Device) bool) placement {
+	p.lost = make([]bool, len(p.devices))
+	for id := range p.devices {
+		p.lost[id] = failed(&p.devices[id].Device)
+	}
+	return p
+}
+
+// holders appends the IDs of the working devices that have a partition.
+func (p placement) holders(ids []int, part int) []int {
+	for _, row := range p.rows {
+		if p.lost == nil || !p.lost[row[part]] {
+			ids = append(ids, row[part])
+		}
+	}
+	return ids
+}
+
+func (p placement) tolerances(need Tolerance) Tolerances {
+	return Tolerances{p.tolerance(need, byMachine), p.tolerance(need, byZone), p.tolerance(need, byDisk)}
+}
+
 // tolerance returns how many failure domains can fail, whichever they are.
 func (p placement) tolerance(need Tolerance, domainOf func(*builder.Device) string) Tolerance {
 	numbers, domains := map[string]int{}, make([]int, len(p.devices))
@@ -172,38 +224,29 @@ func (p placement) tolerance(need Tolerance, domainOf func(*builder.Device) stri
 		domains[id] = numbers[name]
 	}
 	least, in := Tolerance{len(p.rows), len(p.rows)}, make([]int, len(numbers)+1)
-	var counts []int
+	var counts, ids []int
 	for part := range p.rows[0] {
-		for _, row := range p.rows {
-			in[domains[row[part]]]++
+		ids, counts = p.holders(ids[:0], part), counts[:0]
+		for _, id := range ids {
+			in[domains[id]]++
 		}
-		counts = counts[:0]
-		for _, row := range p.rows {
-			if domain := domains[row[part]]; in[domain] > 0 {
+		for _, id := range ids {
+			if domain := domains[id]; in[domain] > 0 {
 				counts, in[domain] = append(counts, in[domain]), 0
 			}
 		}
 		slices.Sort(counts)
-		least = Tolerance{min(least.Data, spare(counts, len(p.rows)-need.Data)), min(least.Writes, spare(counts, len(p.rows)-need.Writes))}
+		least = least.min(Tolerance{spare(counts, len(ids)-need.Data), spare(counts, len(ids)-need.Writes)})
 	}
 	return least
 }
 
-// survivors returns the lowest number of replicas that a partition has on devices that have not failed.
-func (p placement) survivors(failed func(*ring.Device) bool) int {
-	lost := make([]bool, len(p.devices))
-	for id := range p.devices {
-		lost[id] = failed(&p.devices[id].Device)
-	}
-	least := len(p.rows)
+// survivors returns the lowest number of replicas that a partition has on working devices.
+func (p placement) survivors() int {
+	least, ids := len(p.rows), []int(nil)
 	for part := range p.rows[0] {
-		n := len(p.rows)
-		for _, row := range p.rows {
-			if lost[row[part]] {
-				n--
-			}
-		}
-		least = min(least, n)
+		ids = p.holders(ids[:0], part)
+		least = min(least, len(ids))
 	}
 	return least
 }

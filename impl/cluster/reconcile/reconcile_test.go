@@ -410,7 +410,8 @@ func TestPlanEstimatesBytes(t *testing.T) {
 	p := w.plan()
 	assert.InEpsilon(t, 120*gib, float64(p.Bytes), 0.01)
 	assert.InDelta(t, 80, p.FullestPercent, 1)
-	assert.Equal(t, RingPlan{"object", "replicated", Tolerance{2, 1}, Tolerance{2, 1}, Tolerance{2, 1}}, p.Rings[2])
+	want := Tolerances{Tolerance{2, 1}, Tolerance{2, 1}, Tolerance{2, 1}}
+	assert.Equal(t, RingPlan{"object", "replicated", want, want}, p.Rings[2])
 }
 
 // Rings that were set up by hand stay as they are, however badly they are balanced.
@@ -458,4 +459,43 @@ func BenchmarkPlan(b *testing.B) {
 		require.NotZero(b, w.plan().Moved)
 	}
 	b.ReportMetric(float64(len(w.Encode()))/(1<<20), "MiB/document")
+}
+
+// No step places the replicas of a partition worse than they are before and after the change.
+func TestStepsKeepTheTolerance(t *testing.T) {
+	for seed := range uint64(24) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		w := newWorld(t, 5, 3+rng.IntN(4), 1+rng.IntN(3))
+		if parity := 1 + rng.IntN(2); seed%2 == 0 && len(w.Nodes) >= 2+parity {
+			require.NoError(t, w.AddPolicy(cluster.Policy{Name: "coded", Data: 2, Parity: parity, PartPower: 5}))
+			w.settle()
+		}
+		for range 4 {
+			before, spec := w.plan(), w.Spec.Clone()
+			switch n := w.Nodes[rng.IntN(len(w.Nodes))]; {
+			case rng.IntN(2) == 0:
+				w.join(1+rng.IntN(3), 50+rng.Uint64N(400))
+			case rng.IntN(2) == 0 && len(n.Disks) > 0:
+				w.set(n.Name+":"+n.Disks[0].Name, cluster.Removing)
+			default:
+				w.set(n.Name, cluster.Removing)
+			}
+			p, err := NewPlan(w.Document, nil, w.now)
+			if err != nil {
+				w.Spec = spec
+				continue
+			}
+			for i, r := range p.Rings {
+				assert.Equal(t, r.Tolerances.min(before.Rings[i].Tolerances), r.During, "seed %d, the %s ring", seed, r.Name)
+			}
+			w.settle()
+		}
+	}
+}
+
+func TestPlanCountsFailedMachinesDuringTheChange(t *testing.T) {
+	w := newWorld(t, 5, 4, 1)
+	w.set(w.Nodes[0].Name, cluster.Failed)
+	r := w.plan().Rings[0]
+	require.Equal(t, []Tolerance{{Data: 1, Writes: 0}, {Data: 2, Writes: 1}}, []Tolerance{r.During.Machines, r.Machines})
 }

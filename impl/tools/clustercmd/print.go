@@ -60,12 +60,23 @@ func (s *session) printPlan(p *reconcile.Plan) {
 		s.printf("\n")
 	}
 	t := newTable(s.std.Out)
-	fmt.Fprintln(t, "\nAFTERWARDS\tFAILURES TOLERATED FOR DATA\tFOR WRITES")
-	for _, r := range p.Rings {
-		fmt.Fprintf(t, "%s\t%s\t%s\n", cmp.Or(r.Policy, r.Name+"s"),
-			failures(r.Zones.Data, r.Machines.Data, r.Disks.Data), failures(r.Zones.Writes, r.Machines.Writes, r.Disks.Writes))
+	table := func(when string, of func(reconcile.RingPlan) reconcile.Tolerances) {
+		fmt.Fprintf(t, "\n%s\tFAILURES TOLERATED FOR DATA\tFOR WRITES\n", when)
+		for _, ring := range p.Rings {
+			r := of(ring)
+			fmt.Fprintf(t, "%s\t%s\t%s\n", cmp.Or(ring.Policy, ring.Name+"s"),
+				failures(r.Zones.Data, r.Machines.Data, r.Disks.Data), failures(r.Zones.Writes, r.Machines.Writes, r.Disks.Writes))
+		}
 	}
+	differs := slices.ContainsFunc(p.Rings, func(r reconcile.RingPlan) bool { return r.During != r.Tolerances })
+	if differs {
+		table("MEANWHILE", func(r reconcile.RingPlan) reconcile.Tolerances { return r.During })
+	}
+	table("AFTERWARDS", func(r reconcile.RingPlan) reconcile.Tolerances { return r.Tolerances })
 	_ = t.Flush() // the command reports a failure of its output
+	if p.Moved > 0 && !differs {
+		s.printf("The same holds while data moves.\n")
+	}
 	for _, risk := range p.Risks {
 		s.printf("Risk: %s.\n", risk)
 	}
