@@ -19,8 +19,8 @@ func votingBugs() []Mutant {
 			Scenario: scenario, Property: order,
 			Edits: append([]Edit{{
 				"impl/proxy/fanout/conditional_vote.go",
-				"	for i, d := range c.r.Ring.Primaries(c.r.Partition) {\n",
-				"\tfor i, d := range c.r.Ring.Primaries(c.r.Partition) {\n" +
+				"	for i, d := range c.iter.primaries {\n",
+				"\tfor i, d := range c.iter.primaries {\n" +
 					"\t\tif c.f.limiter.limited(c.iter.withAddr(&Node{Device: d}), http.MethodPut) {\n" +
 					"\t\t\tfor d = range c.r.Ring.Handoffs(c.r.Partition) {\n\t\t\t\tbreak\n\t\t\t}\n\t\t}\n",
 			}}, allNodesVote...),
