@@ -49,7 +49,7 @@ var (
 var (
 	BallotsSplit   = place("ballots-split", "object server: the voting state of a partition is split in a partition power increase")
 	LinkedOnDemand = place("linked-on-demand", "object server: a request finds a file only under the other partition power, and links it")
-	VoteGivenUp    = place("vote-given-up", "replicators: a former primary of a strong policy has handed its vote over, or is no longer needed")
+	VoteGivenUp    = place("vote-given-up", "object-replicator: a former primary of a strong policy has handed its vote over, or is no longer needed")
 	SeatRegained   = place("seat-regained", "object-replicator: a new or wiped device catches up and may vote on conditional writes again")
 )
 

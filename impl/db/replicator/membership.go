@@ -17,7 +17,6 @@ import (
 	"apus/impl/db/voters"
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
-	"apus/impl/rare"
 	"apus/impl/ring"
 	"apus/impl/swift"
 )
@@ -98,7 +97,6 @@ func (p *pass) handOver(ctx context.Context, self *ring.Device, number uint32, d
 		return errors.Join(caspaxos.ErrUnreadable, err)
 	})
 	if !needed && ctx.Err() == nil {
-		rare.VoteGivenUp.Hit()
 		err = errors.Join(err, p.voters(self).Discard(partitionName(number)))
 	}
 	if err != nil && ctx.Err() == nil {

@@ -45,8 +45,8 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
-	"apus/impl/lib/caspaxos"
 	"apus/impl/ring"
+	"apus/impl/storage/devices"
 	"apus/impl/storage/health"
 	"apus/impl/storage/sweep"
 	"apus/impl/swift"
@@ -80,7 +80,7 @@ type Replicator struct {
 	events    *event.Sink
 	broker    store.Config
 	syncCache *syncCache // nil if there is only one pass
-	absences  caspaxos.Absences
+	absences  devices.Absences
 
 	Observer health.Observer // may be nil
 	// Report, if set, receives the stats of each pass.

@@ -103,7 +103,7 @@ func TestJoin(t *testing.T) {
 	} {
 		resp, err := w.Vote("7", &c.req)
 		require.NoError(t, err, "%s changes nothing, and so writes nothing", c.req.Op)
-		require.Equal(t, caspaxos.Response{Done: c.done, Incarnation: "a", Config: &config, Joined: true, Generation: 2, Offers: 1}, resp, c.req.Op)
+		require.Equal(t, caspaxos.Response{HandsOver: true, Done: c.done, Incarnation: "a", Config: &config, Joined: true, Generation: 2, Offers: 1}, resp, c.req.Op)
 	}
 }
 
@@ -152,7 +152,7 @@ func TestDeviceOfEarlierRelease(t *testing.T) {
 		require.Zero(t, w.read(t, "7"))
 		resp, err := w.Vote("7", &caspaxos.Request{Op: caspaxos.OpQuery})
 		require.NoError(t, err)
-		require.Equal(t, caspaxos.Response{Done: true}, resp)
+		require.Equal(t, caspaxos.Response{Done: true, HandsOver: true}, resp)
 		require.NoError(t, w.Discard("7"))
 		require.NoError(t, w.Discard(""))
 		_, err = w.FS.Stat(w.dir())

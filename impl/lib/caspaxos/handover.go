@@ -168,7 +168,7 @@ func (m *Maintainer) catchUpHeir(r Config, sync Sync) (needed bool, err error) {
 	}
 	switch a, ok := m.ask(to.ID); {
 	case !ok:
-		return !m.Absences.tooLong(to.ID), nil
+		return m.awaits(to.ID), nil
 	case a.Incarnation != to.Incarnation, a.hasJoined(r.Epoch):
 		return false, nil
 	}

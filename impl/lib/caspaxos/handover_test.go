@@ -11,13 +11,15 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"apus/impl/storage/devices"
 )
 
 // moving is a partition whose maintainers make handovers.
 type moving struct {
 	*partition
 	removed  [6]bool
-	absences Absences
+	absences devices.Absences
 	// before, if not nil, is called before each request and each transfer.
 	before func()
 }

@@ -25,7 +25,7 @@ type Maintainer struct {
 	// no handovers, and a displaced member loses its vote at once.
 	Address func(id int) string
 	// Absences, which may be nil, must last longer than a pass.
-	Absences *Absences
+	Absences Absences
 	// Send sends a request to a device. ok is false if that does not respond.
 	Send func(id int, req *Request) (resp Response, ok bool)
 }

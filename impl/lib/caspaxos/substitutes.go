@@ -5,10 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
-
-	"apus/impl/host"
 )
 
 // This file finds the voters of a partition while they differ from the primaries of a ring.
@@ -91,51 +88,31 @@ func (m *Maintainer) isIncumbent(v *Votes, r *Config, id int) bool {
 	case m.Address(id) == "":
 		return false
 	case !responded:
-		return !m.Absences.tooLong(id)
+		return m.awaits(id)
 	}
 	return a.HandsOver && slices.Contains(append(v.joined(r), v.lagging(r)...), id)
 }
 
 func (m *Maintainer) ask(id int) (Response, bool) {
 	a, ok := m.Send(id, &Request{Op: OpQuery})
-	m.Absences.note(id, ok)
+	if m.Absences != nil {
+		m.Absences.Note(id, ok)
+	}
 	return a, ok
+}
+
+// awaits reports whether a device that has not responded may still return in time.
+func (m *Maintainer) awaits(id int) bool {
+	return m.Absences == nil || m.Absences.Duration(id) < MaxAbsence
 }
 
 // MaxAbsence is how long the members wait for an incumbent that does not respond. It exceeds the time of a reboot.
 const MaxAbsence = 10 * time.Minute
 
-// Absences remembers since when devices have not responded. It is safe for concurrent use. With a nil
-// Absences, no device has been absent for long.
-type Absences struct {
-	mu    sync.Mutex
-	since map[int]host.Stopwatch
-}
-
-func (s *Absences) note(id int, responded bool) {
-	if s == nil {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, absent := s.since[id]; responded {
-		delete(s.since, id)
-	} else if !absent {
-		if s.since == nil {
-			s.since = map[int]host.Stopwatch{}
-		}
-		s.since[id] = host.StartStopwatch()
-	}
-}
-
-func (s *Absences) tooLong(id int) bool {
-	if s == nil {
-		return false
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	since, absent := s.since[id]
-	return absent && since.Elapsed() >= MaxAbsence
+// Absences remembers for how long devices have not responded.
+type Absences interface {
+	Note(id int, responded bool)
+	Duration(id int) time.Duration
 }
 
 // Arrival locates the member that has joined last, for proxies whose ring does not have it yet.

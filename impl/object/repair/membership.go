@@ -17,6 +17,7 @@ import (
 	"apus/impl/policy"
 	"apus/impl/rare"
 	"apus/impl/ring"
+	"apus/impl/storage/devices"
 )
 
 // establishesVoters reports whether every partition of a policy gets its voters before a node fails, because that takes all primaries.
@@ -41,8 +42,8 @@ func (p *Pass) maintainer(ctx context.Context, j *Job) *caspaxos.Maintainer {
 	}
 	slices.Sort(m.IDs)
 	if j.Policy.Strong {
-		absences, _ := p.daemon.absences.LoadOrStore(j.Policy.Index, &caspaxos.Absences{})
-		m.Address, m.Absences = j.Ring.Location, absences.(*caspaxos.Absences)
+		absences, _ := p.daemon.absences.LoadOrStore(j.Policy.Index, &devices.Absences{})
+		m.Address, m.Absences = j.Ring.Location, absences.(*devices.Absences)
 	}
 	return m
 }

@@ -110,7 +110,7 @@ type Daemon struct {
 	overrides sweep.Overrides
 	// votesEarly has the voters of policy 0 established in advance even if it is eventually consistent.
 	votesEarly bool
-	absences   sync.Map // a *caspaxos.Absences for each policy index
+	absences   sync.Map // a *devices.Absences for each policy index
 	runPass    func(context.Context, *Pass) (complete bool)
 }
 
