@@ -315,3 +315,6 @@ func (c *Cluster) send(addr, method, target, body string, header []string) Respo
 	c.must(err)
 	return Response{resp.Status, resp.Header, string(text)}
 }
+
+// Net returns the cluster's network.
+func (c *Cluster) Net() *simnet.Network { return c.net }

@@ -189,7 +189,7 @@ func (c *containerJob) object(ctx context.Context, db *database, name string, po
 	part := r.Partition(c.swift.Hasher.Hash(target))
 	nodes := r.Primaries(part)
 	common := swift.WithNextPartPower(http.Header{swift.BackendStoragePolicyIndex: {strconv.Itoa(policy)}}, r.Info().NextPartPower)
-	if c.checkLocks && c.locked(ctx, r, part, target, common.Clone()) {
+	if c.checkLocks && c.locked(ctx, pol.Strong, r, part, target, common.Clone()) {
 		c.count("objects_remaining")
 		return false
 	}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"apus/impl/client/metaupdate"
 	"apus/impl/lib/panics"
+	"apus/impl/lib/quorum"
 	"apus/impl/ring"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
@@ -50,14 +52,33 @@ func (c *containerJob) mayHaveObjectLock(ctx context.Context, containers *ring.R
 type replicaStates struct {
 	replicas, responded int
 	exists, locked      bool // on any replica
+	lacksVoters         bool // the cluster has a strong policy, and no quorum of voters has responded
 }
 
-func (s replicaStates) conclusive() bool { return s.responded >= swift.Majority(s.replicas) }
+func (s replicaStates) conclusive() bool {
+	return s.responded >= swift.Majority(s.replicas) && !s.lacksVoters
+}
+
+// hasQuorum reports whether a quorum of voters has responded. Primaries can lack a strong write while a replica moves.
+func hasQuorum(responses []metaupdate.Response) bool {
+	var votes []quorum.Vote
+	for _, r := range responses {
+		if v, ok := quorum.Parse(r.Header); ok {
+			votes = append(votes, v)
+		}
+	}
+	return quorum.Exists(votes)
+}
 
 func (c *containerJob) survey(ctx context.Context, containers *ring.Ring, name string) replicaStates {
 	db := c.locate(containers, swift.Path{Account: c.name, Container: name})
-	s := replicaStates{replicas: len(db.nodes)}
-	for _, r := range c.headAll(ctx, db.nodes, db.part, db.path, http.Header{}) {
+	h, strong := http.Header{}, c.swift.Policies.HasStrong()
+	if strong {
+		h.Set(quorum.Header, "0")
+	}
+	responses := c.headAll(ctx, db.nodes, db.part, db.path, h)
+	s := replicaStates{replicas: len(db.nodes), lacksVoters: strong && !hasQuorum(responses)}
+	for _, r := range responses {
 		found := r.Status/100 == 2
 		if found || r.Status == http.StatusNotFound {
 			s.responded++
@@ -70,8 +91,14 @@ func (c *containerJob) survey(ctx context.Context, containers *ring.Ring, name s
 
 // locked reports whether an object has a lock, or its nodes cannot confirm that it has none. A majority can,
 // unless it knows nothing of the object, which may then be on the other primaries or on handoffs.
-func (c *containerJob) locked(ctx context.Context, objects *ring.Ring, part uint32, target swift.Path, h http.Header) bool {
+func (c *containerJob) locked(ctx context.Context, strong bool, objects *ring.Ring, part uint32, target swift.Path, h http.Header) bool {
+	if strong {
+		h.Set(quorum.Header, strconv.Itoa(objects.PartPower()))
+	}
 	primaries := c.headAll(ctx, objects.Primaries(part), part, target, h)
+	if strong && !hasQuorum(primaries) {
+		return true
+	}
 	now := c.host.Clock.Now()
 	for _, r := range primaries { // one fast clock must not end a retention
 		if theirs, ok := web.ParseDate(r.Header.Get("Date")); ok && theirs.Before(now) {

@@ -6,9 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"apus/impl/daemon"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/tools/layout"
 	"apus/sim/trial"
 )
 
@@ -224,5 +227,24 @@ func TestBucketWithoutLockIsReapedWhileNodeIsDown(t *testing.T) {
 		if n := r.onPrimaries("object", "HEAD", part); n != 0 {
 			t.Errorf("%d copies of the part remain", n)
 		}
+	})
+}
+
+// A device that does not vote may lack a lock that a quorum has acknowledged, as the new one of a moving replica does.
+func TestStrongLockNeedsAQuorumOfVoters(t *testing.T) {
+	tune := func(l *layout.Cluster) { l.Policies = []layout.Policy{{Name: "gold", Replicas: 3, Strong: true}} }
+	trial.Run(t, 3, tune, func(t *testing.T, c *trial.Cluster) {
+		r := &fixture{c, t}
+		c.Pass("", daemon.ContainerReplicator, daemon.ObjectReplicator)
+		_, version, _ := r.versionedBucket()
+		r.update()
+		r.Must("DELETE", "/v1/AUTH_gone", "")
+		require.NoError(t, c.Nodes[1].FS().RemoveAll("/srv/node/d1/ballots/objects"))
+		c.Nodes[2].Stop(daemon.ObjectServer)
+		r.reap("")
+		c.Nodes[2].Start(daemon.ObjectServer)
+		require.Equal(t, 3, r.onPrimaries("object", "HEAD", version))
+		r.reap("")
+		require.Zero(t, r.onPrimaries("object", "HEAD", version))
 	})
 }

@@ -160,6 +160,8 @@ func (p *pass) maintainer(ctx context.Context, self *ring.Device, partition uint
 		if err != nil || down[to.ReplicationAddr()] {
 			return a, false
 		}
+		ctx, cancel := req.Context(ctx)
+		defer cancel()
 		resp, err := p.client.Do(ctx, &backend.Request{
 			Method: caspaxos.MethodVote, Addr: to.ReplicationAddr(), Path: "/" + to.Device + "/" + partitionName(partition),
 			Header: http.Header{"User-Agent": {p.kind.name + "-replicator"}}, Body: bytes.NewReader(body), ContentLength: int64(len(body)),

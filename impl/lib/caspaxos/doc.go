@@ -8,7 +8,7 @@
 // conditional write coordinates first. It is a round of CASPaxos in which the accepted value
 // is the object on disk and the ballot is the write's X-Timestamp, so ballots are ordered the
 // same way as Swift's replication orders writes. The voters are the primaries of the object's
-// partition; handoffs never vote.
+// partition or, while one of them is new, its predecessor. Other handoffs never vote.
 //
 //  1. Query. The proxy requests the state of the object from all primaries. If the
 //     condition is certain to fail, the request ends here.
@@ -101,13 +101,17 @@
 //  2. While all members vote, the incumbent's replicator copies its data to the heir, which may take any time.
 //  3. It moves the other members to the configuration with the heir, and retires ([OpRetire]) once they are a
 //     majority of the old one with it. No quorum is left there, and no competing successor can get one.
-//  4. It catches up the heir alone, which takes only the changes since step 2. Proxies wait for that if they need the heir.
+//  4. It catches up the heir alone, which compares all objects again but sends only the changes since step 2. A proxy
+//     that needs the heir meanwhile waits for up to its node timeout.
 //
 // Steps 3 and 4 survive the failure of any one device: if it is the incumbent or the heir the others are a quorum, and
 // otherwise the handover completes. The heir has every write and promise for which the incumbent has voted, and every
 // other write is on a majority without it. That holds only for the first incarnation of the heir to vote, which
 // [Handover] names. Several incumbents take turns. The members replace one without a handover if it has left the ring,
-// lost its vote, runs an earlier release, or has not responded for [MaxAbsence].
+// lost its vote, runs an earlier release, or has not responded for [MaxAbsence]. A member of an earlier release does so at once.
+//
+// Only voters name the incumbents, so a proxy needs one among the primaries of its ring. With one device down it has
+// one, unless two replicas of three are moving. An incumbent gets the writes of proxies, but nothing from replicators.
 //
 // # The survey
 //

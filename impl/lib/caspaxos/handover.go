@@ -1,10 +1,12 @@
 package caspaxos
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"apus/impl/swift"
 )
@@ -21,6 +23,18 @@ type Handover struct {
 	// To has the incarnation that the heir had while a majority was still in the previous configuration. No other
 	// incarnation can have voted in this one before it.
 	To Member `json:"to"`
+}
+
+// handoverTimeout exceeds the time in which a working device joins a configuration.
+const handoverTimeout = time.Second
+
+// Context returns the context in which to send a request. An incumbent does not wait long for a member to join, because
+// those that have joined need the heir if that member hangs.
+func (r *Request) Context(ctx context.Context) (context.Context, context.CancelFunc) {
+	if r.Op == OpJoin && r.Config.Handover != nil {
+		return context.WithTimeout(ctx, handoverTimeout)
+	}
+	return context.WithCancel(ctx)
 }
 
 // Retire implements OpRetire.
@@ -83,12 +97,11 @@ func (m *Maintainer) Leave(sync Sync) (needed bool, err error) {
 	}
 	votes := m.poll()
 	switch latest := votes.known; {
-	case latest == nil:
-		return false, err
-	case latest.retires(Member{m.Self, own.Incarnation}): // an earlier attempt was interrupted
+	case latest != nil && latest.retires(Member{m.Self, own.Incarnation}): // an earlier attempt was interrupted
 		return m.retire(*latest, sync)
-	case !latest.counts(m.Self, own), votes.Stuck():
-		return false, err
+	case !votes.needs(m.Self, own): // unless it has just become a voter
+		now, ok := m.Send(m.Self, &Request{Op: OpQuery})
+		return !ok || now.Generation != own.Generation, err
 	}
 	heir, ready := votes.heirOf(m.Self)
 	if !ready {
@@ -97,10 +110,16 @@ func (m *Maintainer) Leave(sync Sync) (needed bool, err error) {
 	return m.handOver(heir, sync)
 }
 
-// counts reports whether a device is a member that votes, or has yet to be caught up.
-func (r *Config) counts(id int, a Response) bool {
-	listed := r.incarnation(id)
-	return r.Has(id) && (a.Joined || slices.Contains([]string{"", a.Incarnation}, listed))
+// needs reports whether a device that is not a primary votes, or has yet to be caught up, in a configuration that can serve.
+func (v *Votes) needs(id int, a Response) bool {
+	latest := v.known
+	switch {
+	case latest == nil || !latest.Has(id):
+		return false
+	case latest.Ring < v.Ring && v.Stuck(): // with any other ring, the device may be the one that is behind
+		return false
+	}
+	return a.Joined || slices.Contains([]string{"", a.Incarnation}, latest.incarnation(id))
 }
 
 // heirOf returns the primary that is to get the vote of an incumbent. It reports false unless all members vote,

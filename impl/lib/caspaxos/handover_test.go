@@ -135,6 +135,14 @@ func TestIncumbentStays(t *testing.T) {
 	require.True(t, p.pass(3), "the heir's ring is late")
 }
 
+// The configuration between two handovers has the version of the ring between them, but other members.
+func TestIncumbentWithALateRing(t *testing.T) {
+	p := move(t, 0, 3, 4)
+	require.False(t, p.pass(1))
+	p.ids, p.ring = []int{0, 1, 3}, p.ring-1
+	require.True(t, p.pass(2))
+}
+
 func TestReplacementWithoutHandover(t *testing.T) {
 	for name, prepare := range map[string]func(*moving){
 		"removed": func(p *moving) { p.removed[2] = true },

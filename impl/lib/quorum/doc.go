@@ -6,8 +6,8 @@
 // Objects are ABD registers (Attiya, Bar-Noy and Dolev) whose tags are Swift's timestamps, so
 // replication orders writes as the protocol does. A storage server adds a [Vote] to its response: its
 // state of the item, and the voter configuration that it has joined for the partition. A quorum is a
-// majority of one configuration. Package caspaxos maintains the configurations, so a handoff, or a
-// device that is new or has lost data, is in none until the others have sent it all their data.
+// majority of one configuration. Package caspaxos maintains the configurations, so a device that is
+// new or has lost data is in none until it has been caught up. A former primary votes until its successor does.
 //
 // A write reads the timestamps of a quorum, takes a later one ([Stamp]), and is acknowledged once it is
 // [Stable]. A node that has received a newer write meanwhile counts too: the two writes were concurrent.

@@ -121,6 +121,8 @@ func (p *Pass) sendVote(ctx context.Context, j *Job, id int, req *caspaxos.Reque
 	if err != nil {
 		return a, false
 	}
+	ctx, cancel := req.Context(ctx)
+	defer cancel()
 	resp, err := p.Request(ctx, j.Ring.Slots()[id], &backend.Request{
 		Method: caspaxos.MethodVote, Path: strconv.FormatUint(uint64(j.Part), 10), Body: bytes.NewReader(body), ContentLength: int64(len(body)),
 	}, j.Policy.Index)

@@ -4,12 +4,17 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/daemon"
 	"apus/impl/ring"
 	"apus/impl/tools/layout"
+	"apus/sim/disk"
 	"apus/sim/trial"
 )
 
@@ -86,5 +91,28 @@ func TestProxyFindsTheHeirWithAnOlderRing(t *testing.T) {
 		c.replicate(1)
 		c.Nodes[0].Stop(servers...)
 		c.requireService("old-ring")
+	})
+}
+
+// One member has joined the configuration with the heir, and the other hangs.
+func TestMemberHangsDuringHandover(t *testing.T) {
+	withStrongPolicy(t, 4, threeReplicas, func(t *testing.T, c *strongCluster) {
+		c.place("object", 0, 1, 3)
+		joining, done := make(chan struct{}), make(chan struct{})
+		hang := sync.OnceFunc(func() { c.Net().Pause(c.Nodes[1].IP); close(joining) })
+		c.Nodes[0].Disk().OnOp(func(op disk.Op, _ func(disk.CutMode) *disk.Disk) {
+			if op.Kind == disk.OpWrite && strings.Contains(op.Path, "ballots/objects") {
+				hang()
+			}
+		})
+		go func() {
+			defer close(done)
+			c.Nodes[2].Once(t.Context(), daemon.ObjectReplicator, "[object-replicator]\nbind_ip = "+c.Nodes[2].IP+"\n", nil)
+		}()
+		<-joining
+		time.Sleep(100 * time.Millisecond)
+		c.requireReads(http.StatusOK)
+		<-done
+		c.Net().ClearRules()
 	})
 }
