@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"sync/atomic"
 
+	"apus/impl/assert"
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/swift/effect"
 	"apus/impl/swift/objectlock"
@@ -54,6 +55,7 @@ func Decide(who *Identity, effects []effect.Effect, facts Facts) Verdict {
 	if v.Allowed() {
 		v = d.unlessLocked(effects, v)
 	}
+	d.assertJustified(v, effects)
 	v.who = who
 	return v
 }
@@ -61,6 +63,22 @@ func Decide(who *Identity, effects []effect.Effect, facts Facts) Verdict {
 type decision struct {
 	who   *Identity
 	facts Facts
+}
+
+// assertJustified checks the limits that hold for every request that is allowed. It asks for no facts.
+func (d decision) assertJustified(v Verdict, effects []effect.Effect) {
+	if !v.Allowed() {
+		return
+	}
+	assert.That(v.Err == nil && v.Action == "", "a request is not allowed after an error or a refused action", v.Action)
+	if d.who.Class == Unidentified {
+		assert.That(v.Outcome == ByACL, "no policy allows a sender whom it cannot name")
+		return
+	}
+	for _, e := range effects {
+		assert.That(d.who.MayUse(e.On), "a sender who is limited to some buckets is allowed nothing in others")
+		assert.That(e.Kind != effect.Unknown || v.Outcome == ByACL, "no policy allows an unknown effect")
+	}
 }
 
 // withoutPolicies decides about an Unidentified sender.

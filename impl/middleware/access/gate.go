@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift/effect"
@@ -56,6 +57,7 @@ func (g *Gate) CheckEffects(ctx context.Context, req *web.Request, a Attempt, au
 			return denial // a 401 asks for credentials, and reveals nothing about the policy
 		}
 		denial.Discard()
+		assert.That(!v.Allowed() || facts.who.Class != Unidentified, "the refusal of an auth filter stands for a sender whom no policy can name")
 	}
 	return v.response()
 }

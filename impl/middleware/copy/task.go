@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/swift"
@@ -51,6 +52,7 @@ func (f *filter) copy(ctx context.Context, t *task) *web.Response {
 
 // write sends the PUT and closes the source.
 func (f *filter) write(ctx context.Context, src *web.Response, put *web.Request) *web.Response {
+	assert.That(put.ContentLength == src.ContentLength && src.ContentLength >= 0, "a copy announces the length of its source, so a truncated one is not stored")
 	body := &sourceBody{body: src.Body, name: put.Path, left: src.ContentLength}
 	put.Body = body
 	defer func() {
@@ -75,6 +77,7 @@ func (t *task) open(ctx context.Context) *web.Response {
 	if t.from == t.to { // a stale source would replace the current object
 		info.RequireMajority(get)
 	}
+	assert.That(t.client.Authorize == nil || get.Authorize != nil, "the source of a copy is read with the client's rights")
 	get.RawQuery = t.client.RawQuery
 	if query := t.query(); query.Get("multipart-manifest") == "get" {
 		query.Set("format", "raw") // the format that a manifest PUT accepts

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/middleware/segments"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -135,6 +136,7 @@ func (c *cursor) piece(e entry) segments.Piece {
 	if c.left >= 0 {
 		p.To = min(p.To, p.From+c.left)
 		c.left -= p.To - p.From
+		assert.That(c.left >= 0 && p.From < p.To, "each piece brings a range closer to its end, and not beyond it")
 	}
 	return p
 }

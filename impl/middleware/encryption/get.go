@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/config"
 	"apus/impl/lib/atrest"
 	"apus/impl/web"
@@ -80,7 +81,7 @@ func (c *call) decrypt(resp *web.Response) error {
 	maps.Copy(h, meta)
 	expose(h, meta)
 	dropCryptoHeaders(h)
-	return nil
+	return assert.Check(!atrest.Encrypted(h), "a decrypted response is not taken for the stored form")
 }
 
 // decryptListingEtag decrypts the hash for container listings, or removes it if only encryption

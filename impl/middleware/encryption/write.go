@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/lib/atrest"
@@ -78,6 +79,9 @@ func (c *call) put(ctx context.Context, keys atrest.Keys) *web.Response {
 	if !resp.OK() {
 		return resp
 	}
+	if resp.Status == http.StatusCreated && u.in.size > 0 {
+		assert.That(u.body.Etag != "", "ciphertext is stored only with the footers that hold its key")
+	}
 	if u.in.size > 0 && resp.Header["Etag"] != nil {
 		resp.Header["Etag"] = []string{u.in.plain.sum()}
 		resp.Header[atrest.CipherHeader] = []string{atrest.Cipher}
@@ -134,6 +138,11 @@ func (u *upload) footers(h http.Header) error {
 	u.body.Keys.EncryptUserMeta(h)
 	u.setChecksum(h)
 	u.setListingEtag(h)
+	if u.in.size > 0 {
+		if err := assert.Check(h[atrest.BodyMetaHeader] != nil && h[atrest.EtagMACHeader] != nil, "the footers of ciphertext have its key and the MAC of its ETag"); err != nil {
+			return err
+		}
+	}
 	return u.checkSizes(h)
 }
 

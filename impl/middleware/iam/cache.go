@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 )
 
@@ -82,6 +83,20 @@ func (c *cache[K, V]) usable(e entry[V], now moment, loading bool) bool {
 	}
 }
 
+// assertFresh checks the limits on which revocation relies.
+func (c *cache[K, V]) assertFresh(e entry[V], now moment) {
+	if age := now - e.read; e.value != nil && age >= MaxAge {
+		assert.That(e.failed != 0, "a record outlives MaxAge only after a read of it has failed", age)
+		assert.That(age < c.grace, "no record is used after its grace period", age)
+	}
+}
+
+func (c *cache[K, V]) assertStoredOnceLocked(key K) {
+	_, present := c.present.get(key)
+	_, absent := c.absent.get(key)
+	assert.That(!present || !absent, "a record is not cached as both present and absent")
+}
+
 // get returns a value whose read began at since or later, and that moment.
 func (c *cache[K, V]) get(ctx context.Context, key K, since moment, read loader[V]) (*V, moment, error) {
 	for {
@@ -93,6 +108,7 @@ func (c *cache[K, V]) get(ctx context.Context, key K, since moment, read loader[
 		l, now := c.loads[key], c.clock.Elapsed()
 		cached = cached && old.read >= since
 		if cached && c.usable(old, now, l != nil) {
+			c.assertFresh(old, now)
 			c.mu.Unlock()
 			return old.value, old.read, old.err
 		}
@@ -153,8 +169,10 @@ func (c *cache[K, V]) finish(key K, l *load[V]) {
 		return
 	}
 	delete(c.loads, key)
+	defer c.assertStoredOnceLocked(key)
 	switch old, cached := c.present.get(key); {
 	case l.err == nil && l.value != nil:
+		assert.That(!cached || old.read <= l.read, "a cached record is never replaced by an earlier read")
 		c.absent.remove(key)
 		c.present.put(key, l.entry)
 	case l.err == nil:
@@ -204,4 +222,5 @@ func (g *generations[K, V]) remove(key K) {
 	}
 	delete(g.young, key)
 	delete(g.old, key)
+	assert.That(g.bytes >= len(g.young)*entryBytes && (len(g.young) > 0 || g.bytes == 0), "a cache accounts for each entry once")
 }

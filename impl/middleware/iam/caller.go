@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam/directory"
 	"apus/impl/middleware/s3api/policy"
@@ -110,6 +111,8 @@ const (
 )
 
 func (s *Service) seal(purpose string, c claims) string {
+	assert.That(c.Expires != 0, "every token expires, which distinguishes it from an access key", purpose)
+	assert.That(purpose != forBearer || c.Secret == "", "a Swift token holds no secret key")
 	return base64.RawURLEncoding.EncodeToString(s.keys.Seal(purpose, c))
 }
 
@@ -327,6 +330,9 @@ func (l lookUp) resolve(t *token, since moment) (*Caller, error) {
 	if t.Configured != "" && l.fingerprint(t.Configured) != t.Fingerprint {
 		return nil, revoked("The user %s, who began the session, has been changed or removed.", t.Configured)
 	}
+	if err := assert.Check(t.Policy == "" || t.policy != nil, "a session is never without its session policy"); err != nil {
+		return nil, err
+	}
 	c := &Caller{Account: t.Account, claims: t.claims, rights: policy.Rights{Session: t.policy}}
 	var subject *record // the last one that exists has the rights
 	var read moment
@@ -437,6 +443,9 @@ func (l lookUp) active(ref *reference, t *token, since moment, now time.Time) (*
 
 // takeRights gives a caller the names and policies of a user or role.
 func (l lookUp) takeRights(c *Caller, subject *record, read moment) error {
+	if err := assert.Check(!subject.Disabled, "a disabled user or account has no rights", subject.Kind); err != nil {
+		return err
+	}
 	c.Account, c.Principal, c.rights.Policies = subject.Account, subject.principal, slices.Clip(subject.policies)
 	c.epoch = subject.Epoch
 	switch session := c.claims.Session; subject.Kind {

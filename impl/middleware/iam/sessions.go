@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam/directory"
 	"apus/impl/middleware/s3api/policy"
@@ -199,6 +200,9 @@ var validSession = regexp.MustCompile(`^[\w+=,.@-]{1,64}$`)
 
 // beginSession returns the credentials of a session, in the target role if there is one. Nothing is stored.
 func (c *call) beginSession(claims claims, maxSeconds int) (*result, error) {
+	if err := assert.Check(!claims.isSession(), "a session does not begin another"); err != nil {
+		return nil, err
+	}
 	seconds, err := c.integer("DurationSeconds", defaultSession, minSession, maxSeconds)
 	if err != nil {
 		return nil, err
@@ -225,6 +229,9 @@ func (c *call) beginSession(claims claims, maxSeconds int) (*result, error) {
 	claims.Expires = claims.Issued + int64(seconds)
 	if !claims.KeyExpires.IsZero() {
 		claims.Expires = min(claims.Expires, claims.KeyExpires.Unix())
+	}
+	if err := assert.Check(claims.Expires-claims.Issued <= maxOwnSession, "no session outlasts the longest duration", seconds); err != nil {
+		return nil, err
 	}
 	token := c.seal(forSession, claims)
 	if len(token) > maxToken {

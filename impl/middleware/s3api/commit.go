@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/lib/atrest"
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/s3api/lock"
@@ -54,6 +55,10 @@ func (m *completion) commit() (*multipart.Record, error) {
 	if err != nil || !claimed || record.Closed() {
 		return record, err
 	}
+	ours := record.State == multipart.Completing && record.ETag == m.want.ETag
+	if err := assert.Check(ours && record.Timestamp != "", "a manifest is written under a claim that names its parts and timestamp", record.State); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(m.call.ctx, m.lease())
 	defer cancel()
 	// The order of hint, marker and manifest excludes an AbortMultipartUpload that has not seen the claim.
@@ -96,6 +101,7 @@ func (m *completion) confirm(record *multipart.Record, h http.Header) (*multipar
 	done := record.With(multipart.Completed)
 	done.Version, done.Unconfirmed = h.Get("X-Object-Version-Id"), false
 	done.Encrypted = h.Get(atrest.CipherHeader) == atrest.Cipher
+	assert.That(done.Acknowledges(m.want.ETag), "the request that has written the manifest can acknowledge it", done.ETag, m.want.ETag)
 	if !record.Conditional && !record.Strong {
 		return m.records.Save(ctx, done)
 	}
@@ -145,6 +151,7 @@ func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 	claimed := r.With(multipart.Completing)
 	claimed.Result, claimed.Deadline, claimed.Strong = fresh, now.Add(m.lease()), r.Strong || m.call.isStrong()
 	claimed.Conditional = m.hasCondition || claimed.InDoubt && r.Conditional
+	assert.That(claimed.InDoubt == r.MayHaveManifest(), "a claim is in doubt exactly if an earlier attempt may have written a manifest", r.State)
 	if !claimed.InDoubt {
 		return claimed, nil
 	}

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/lock"
@@ -135,6 +136,12 @@ func (h *completeHandler) prepareCompletion(u *upload, pieces []manifestPart, et
 	sum, size, err := h.completedChecksum(u, pieces)
 	if err != nil {
 		return nil, err
+	}
+	if assert.Thorough() {
+		for i, p := range pieces {
+			assert.That(i == 0 || pieces[i-1].number < p.number, "a manifest has each part once, in ascending order", p.number)
+			assert.That(strings.HasPrefix(p.Path, "/"+u.Container+"/"), "a manifest refers only to the container of its upload", p.Path)
+		}
 	}
 	text, err := json.Marshal(pieces)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 
+	"apus/impl/assert"
 	"apus/impl/web"
 )
 
@@ -64,6 +65,9 @@ func (b *Body) Close() error {
 
 // OpenRange opens the first segment of a range.
 func (b *Body) OpenRange(start, end int64) (io.ReadCloser, error) {
+	if err := assert.Check(0 <= start && start <= end && end <= b.size, "a range lies within its large object", start, end, b.size); err != nil {
+		return nil, err
+	}
 	s, err := b.f.stream(b.pieces(start, end), end-start)
 	if err != nil {
 		return nil, err

@@ -88,6 +88,7 @@ func (s *stream) Conn() (net.Conn, int64) {
 
 // Took implements web.ConnSource.
 func (s *stream) Took(n int64, err error) error {
+	assert.That(n == 0 || n < s.curLeft && s.sum == nil, "bytes that bypass Read need no hashing, and do not end their segment")
 	if s.curLeft -= n; s.left >= 0 {
 		s.left -= n
 	}
@@ -145,11 +146,15 @@ var errSegmentsTooShort = errors.New("segments are shorter than the announced le
 // advance opens the next piece. At the end of a range of unknown length it
 // returns io.EOF.
 func (s *stream) advance() error {
+	assert.That(s.cur == nil, "a body has at most one segment open")
 	p, err := s.source.Next()
 	switch {
 	case err == io.EOF && s.left > 0:
 		return Conflict("", "%w", errSegmentsTooShort)
 	case err != nil:
+		return err
+	}
+	if err := assert.Check(0 <= p.From && p.From <= p.To && p.To <= p.Size, "a piece lies within its segment", p.From, p.To, p.Size); err != nil {
 		return err
 	}
 	s.name, s.curLeft, s.sum = p.Name, p.length(), nil

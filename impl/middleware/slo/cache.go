@@ -37,6 +37,7 @@ func newIndex(segments []segment) *index {
 		end += segments[i].length()
 		x.ends[i] = end
 	}
+	assert.That(end == x.size && end >= 0, "the segments end at the size of their large object", end, x.size)
 	return x
 }
 

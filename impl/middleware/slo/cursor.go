@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 
+	"apus/impl/assert"
 	"apus/impl/middleware/segments"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -58,6 +59,9 @@ func (c *cursor) Next() (segments.Piece, error) {
 		}
 		inner, err := c.r.subManifest(p)
 		if err != nil {
+			return segments.Piece{}, err
+		}
+		if err := assert.Check(p.to <= inner.size, "a piece lies within its nested large object", p.to, inner.size); err != nil {
 			return segments.Piece{}, err
 		}
 		c.push(inner.slice(p.from, p.to))

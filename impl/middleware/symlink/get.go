@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/config"
 	"apus/impl/lib/atrest"
 	"apus/impl/swift"
@@ -72,6 +73,7 @@ func (w *walk) follow(ctx context.Context, req *web.Request, etag string, follow
 		if !link.extends {
 			w.hops++
 		}
+		assert.That(w.hops <= w.loopMax, "no request follows more than symloop_max links")
 		w.location, w.followed = link.path(req), true
 		link.reserved = link.reserved && mayLeadTo(req.Path, swift.Unquote(w.location))
 		if !link.reserved { // a version has a mark of its own
@@ -133,6 +135,7 @@ func (w *walk) request(link link) *web.Request {
 	default: // the container of another filter, whose objects belong to no key
 		sub = w.origin.PreAuthorized(w.origin.Method, path, source)
 	}
+	assert.That(link.reserved || w.origin.Authorize == nil || sub.Authorize != nil, "the target of a client's link is read with the client's rights")
 	sub.RawQuery = w.origin.RawQuery
 	sub.Header = w.origin.Header.Clone()
 	sub.Header.Del(swift.BackendStoragePolicyIndex) // of the link's container

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/host"
 	"apus/impl/lib/panics"
@@ -159,6 +160,8 @@ func newAttempt(old *Record, change func(*Record) error) attempt {
 	if a.refusal = change(a.next); a.refusal != nil {
 		a.next = old // a failed write may have left it on a minority, where it can still lose
 	} else {
+		assert.That(a.next.Name.String() == old.Name.String(), "a change does not rename its record")
+		assert.That(a.next.ID != old.ID || a.next.Revocations >= old.Revocations, "a revocation is never undone", old.Kind)
 		a.next.Writes = slices.Concat(old.Writes[max(0, len(old.Writes)+1-maxWrites):], []uint64{a.id})
 	}
 	return a

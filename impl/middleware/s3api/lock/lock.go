@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift/objectlock"
@@ -45,7 +46,8 @@ func New(mode, until string, now time.Time) (objectlock.Retention, error) {
 	case !at.After(now):
 		return objectlock.Retention{}, s3err.InvalidArgument.WithMessage("The retain until date must be in the future!")
 	}
-	return objectlock.NewRetention(mode, at), nil
+	r := objectlock.NewRetention(mode, at)
+	return r, assert.Check(objectlock.Lock{Retention: r}.Protects(false, now), "a retention that is accepted protects its version", r.Until)
 }
 
 // Parse parses the document of PutObjectRetention. An empty one removes the retention.

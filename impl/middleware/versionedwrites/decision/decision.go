@@ -220,5 +220,6 @@ func Decide(k Key, op Op, now time.Time) Outcome {
 	if p.out.Verdict.Refuses() {
 		p.out.Effects = nil
 	}
+	p.assertEffects()
 	return p.out
 }

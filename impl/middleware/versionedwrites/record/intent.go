@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/swift"
 )
 
@@ -61,6 +62,10 @@ func (i Intent) row() row {
 
 // queue adds an intent. Those of one subject are in one container, in the order of their times.
 func (s *Store) queue(ctx context.Context, i Intent) error {
+	if assert.Thorough() {
+		parsed, ok := parseIntent(i.name())
+		assert.That(ok && parsed.Subject == i.Subject, "the object-expirer finds the subject of an intent in its name", i.name())
+	}
 	return s.merge(ctx, queuePrefix+i.digest()[:1], []row{i.row()})
 }
 

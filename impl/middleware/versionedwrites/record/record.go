@@ -97,6 +97,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/lib/atrest"
 	"apus/impl/lib/quorum"
@@ -234,6 +235,7 @@ var errUnknown = errors.New("the outcome of the commit is unknown")
 // swap replaces the record base, and returns the new one.
 func (s *Store) swap(ctx context.Context, of Subject, base *record, token, reserve string, effects []decision.Effect) (*record, error) {
 	next := &record{exists: true, history: append(slices.Clone(base.history[max(0, len(base.history)-maxHistory):]), token)}
+	assert.That(next.follows(base.name()), "the history of a record names its predecessor, by which a lost response is resolved")
 	if len(effects) > 0 {
 		next.last = effects[len(effects)-1]
 		next.last.Header = nil
@@ -272,7 +274,11 @@ func (s *Store) swap(ctx context.Context, of Subject, base *record, token, reser
 // retire deletes a record whose effects have been applied. The tombstone has the record's ticks, and so loses to any later record.
 func (s *Store) retire(ctx context.Context, of Subject, r *record) error {
 	req := s.request(http.MethodDelete, of)
-	req.Header.Set("X-Timestamp", r.at.WithOffset(r.at.Offset()+1).BackdatedAt(s.Clock.Now()).Internal())
+	at := r.at.WithOffset(r.at.Offset() + 1).BackdatedAt(s.Clock.Now())
+	if err := assert.Check(at.After(r.at) && at.Ticks() == r.at.Ticks(), "the tombstone of a record deletes it, and no later one", r.at, at); err != nil {
+		return err
+	}
+	req.Header.Set("X-Timestamp", at.Internal())
 	resp := s.Proxy.Serve(ctx, req)
 	if resp.Discard(); !resp.OK() && resp.Status != http.StatusNotFound && resp.Status != http.StatusConflict {
 		return Unexpected(req, resp)

@@ -261,6 +261,9 @@ func (t *Transaction) propose(ctx context.Context, effects []decision.Effect, ch
 	if err := t.sendLastRow(ctx, effects); err != nil {
 		return err
 	}
+	if err := assert.Check(!t.base.undecided, "a commit builds on a record that can no longer lose", t.base.at); err != nil {
+		return err
+	}
 	p := proposal{t.base.name(), t.nextToken(len(effects) > 0), effects, chosen}
 	next, err := t.swap(ctx, t.base, p.token, t.Reserve, effects)
 	if errors.Is(err, errUnknown) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
@@ -194,6 +195,9 @@ func (s *strongRequest) commit(ctx context.Context, op decision.Op, verify func(
 	})
 	if err == nil && out.Verdict == decision.CannotCopy {
 		err = out.Err
+	}
+	if err == nil && len(out.Effects) > 0 {
+		err = assert.Check(s.txn.Committed(), "a write with effects is acknowledged only after its commit", op.Kind)
 	}
 	if s.orphaned = errors.Is(err, errNoContainer); err != nil {
 		return out, s.failure(ctx, err)

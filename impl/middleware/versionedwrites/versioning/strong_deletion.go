@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
 	"apus/impl/middleware/versionedwrites/decision"
@@ -150,6 +151,8 @@ func (w *bucketWriter) reserve(ctx context.Context, check *web.Request, action d
 		resp.Discard()
 		return w.unavailable(err)
 	}
+	assert.That(len(w.reserved) == 0 || w.reserved[len(w.reserved)-1].Action == decision.DeleteVersions && action == decision.DeleteBucket,
+		"a deletion removes the versions container at most once, and before the bucket", action)
 	// An earlier release sends the method of any effect to the bucket.
 	w.reserved = append(w.reserved, decision.Effect{
 		Action: action, Method: http.MethodHead, At: at, Header: decision.Header{merge.Release: resp.Header[merge.Release]},
@@ -235,6 +238,9 @@ func (w *bucketWriter) maxOverlap() time.Duration {
 
 // emptyRemnant deletes the objects that a remnant lists.
 func (w *bucketWriter) emptyRemnant(ctx context.Context, p swift.Path, remnant *info.ContainerInfo) error {
+	if err := assert.Check(stateOfBucket(remnant) == bucketRemnant, "only the objects of a deleted container are swept", p); err != nil {
+		return err
+	}
 	const maxRows = 1000
 	rows, err := w.firstRows(ctx, w.req, p, min(maxRows, w.limits.ContainerListingLimit))
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/middleware/versionedwrites/record"
@@ -63,6 +64,7 @@ func (s *strongRequest) admit(ctx context.Context, op decision.Op) (staged decis
 	if staged.ID = s.stagingID(s.stateOf(ctx).Current().Floor); staged.ID.IsZero() {
 		return staged, clockBehind()
 	}
+	assert.That(staged.ID.After(s.state.Current().Floor), "a version is staged under an ID after every write to its key", staged.ID)
 	op.Staged, op.Ordered = staged, false // it is too early to compare the digests
 	out, err := s.decide(ctx, op)
 	if err == nil && out.Verdict.Refuses() { // perhaps on a state that was changing
@@ -119,6 +121,9 @@ func (s *strongRequest) stage(ctx context.Context, v *decision.Object) (etag str
 		return "", s.failure(ctx, errors.Join(errors.New("the version has not been staged"), body.err))
 	} else if errResp := s.checkVersionWrite(resp); errResp != nil {
 		return "", errResp
+	}
+	if err := assert.Check(body.gate == nil, "a staged version has an intent, by which the object-expirer finds it", v.ID); err != nil {
+		return "", s.failure(ctx, err)
 	}
 	v.Exists, v.Digest = true, web.BareETag(resp.Header.Get("Etag"))
 	stored := put.Header

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"apus/impl/assert"
 	"apus/impl/lib/panics"
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/middleware/versionedwrites/record"
@@ -56,10 +57,12 @@ func (c *heldCopy) wait() error {
 
 // holdCopies gets the space for the copies among effects. The caller must call dropCopies.
 func (s *strongRequest) holdCopies(ctx context.Context, effects []decision.Effect) error {
+	assert.That(len(s.held) == 0, "the copies of an earlier attempt have been aborted")
 	for _, e := range effects {
 		if !e.Copies() {
 			continue
 		}
+		assert.That(s.txn.Reserve != swift.WholeReserve, "a write that may use the whole reserve copies no data", e.Action)
 		// These two errors mean that the effect will store nothing.
 		if err := s.holdCopy(ctx, e); err != nil && !errors.Is(err, record.ErrVoid) && !errors.Is(err, record.ErrFinished) {
 			return err
