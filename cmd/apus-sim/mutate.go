@@ -29,8 +29,8 @@ func mutateSeeds() (seeds []uint) {
 
 // Defaults of the mutate command.
 const (
-	// mutateTries fast seeds take about 10 seconds of CPU time.
-	mutateTries   = 12
+	// After mutateTries seeds, few survivors fail on the next, so running them together is cheaper despite the bisections.
+	mutateTries   = 2
 	mutateMutants = 100
 )
 
@@ -60,12 +60,13 @@ func mutateCommand(known registry) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mutate",
 		Short: "Run mutation testing with the simulator and the unit tests",
-		Long: `Generate small mutations in the packages that store data and choose responses.
+		Long: `Generate small mutations in all packages of impl that the simulator links.
 Each mutant runs against simulator seeds and, if it survives them, against unit
-tests. The report lists the surviving mutants and the detection rate for each package.
+tests. The report lists the surviving mutants, and the share that the simulator
+detects with its 95 % interval, for each package and in total.
 
-Run this command in the root of the source tree. Results are cached in --out: an
-interrupted run resumes, and a source change reruns only the affected mutants.`,
+Run this command in the root of the source tree. Results are cached in --out, so an
+interrupted run resumes.`,
 		Example: "  apus-sim mutate\n  apus-sim mutate --mutants 300 --seed 2\n  apus-sim mutate --only 0123456789\n  apus-sim mutate --show 0123456789",
 		Args:    noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -86,11 +87,11 @@ interrupted run resumes, and a source change reruns only the affected mutants.`,
 		},
 	}
 	f := cmd.Flags()
-	f.IntVar(&m.mutants, "mutants", mutateMutants, "number of mutants, spread evenly over the packages")
+	f.IntVar(&m.mutants, "mutants", mutateMutants, "number of mutants, sampled uniformly by line")
 	f.Uint64Var(&m.seed, "seed", 1, "seed for choosing the mutants")
 	f.UintSliceVar(&m.seeds, "seeds", mutateSeeds(), "simulator seeds to test the mutants with")
 	f.Lookup("seeds").DefValue = "some of each kind"
-	f.IntVar(&m.tries, "tries", mutateTries, "maximum number of fast seeds per mutant; the slow ones run with all survivors at once")
+	f.IntVar(&m.tries, "tries", mutateTries, "number of fast seeds that run with one mutant at a time; the others run with all survivors at once")
 	f.BoolVar(&m.tests, "tests", true, "run unit tests on mutants that survive the simulator; --tests=false avoids compiling them")
 	f.BoolVar(&m.thorough, "thorough", false, "run unit tests on every mutant, and include known equivalent mutants")
 	f.IntVarP(&m.jobs, "jobs", "j", runtime.NumCPU(), "number of mutants to test in parallel")
@@ -104,7 +105,7 @@ interrupted run resumes, and a source change reruns only the affected mutants.`,
 
 func (m *mutation) run(cmd *cobra.Command) error {
 	j, err := judge.New(cmd.Context(), judge.Config{
-		Module: ".", Dir: m.dir, Seeds: m.seeds, Kind: m.kind(), Tries: m.tries, Scenario: m.scenario, Jobs: m.jobs,
+		Module: ".", Dir: m.dir, Select: m.selectMutants, Seeds: m.seeds, Kind: m.kind(), Tries: m.tries, Scenario: m.scenario, Jobs: m.jobs,
 		Tests: m.tests, Thorough: m.thorough || len(m.only) == 1,
 		Farm: func(binary string, limit time.Duration) *engine.Farm { return m.registry.farm(binary, 1, limit) },
 		Describe: func(r *engine.Result) string {
@@ -119,10 +120,7 @@ func (m *mutation) run(cmd *cobra.Command) error {
 		return err
 	}
 	defer j.Close()
-	selected, err := m.selectMutants(j.Mutants())
-	if err != nil {
-		return err
-	}
+	selected := j.Selected()
 	err = j.Run(cmd.Context(), selected, len(m.only) > 0, m.record)
 	if cmd.Context().Err() != nil { // the survivors are decided last, so any rate would be too high
 		return fmt.Errorf("interrupted after %d of %d mutants; run the same command to resume", len(m.verdicts), len(selected))
@@ -165,7 +163,7 @@ func (m *mutation) selectMutants(all []*mutate.Mutant) ([]*mutate.Mutant, error)
 
 // printMutant prints the mutant named by --show.
 func (m *mutation) printMutant(ctx context.Context) error {
-	source, err := mutate.Load(ctx, ".", mutate.Packages)
+	source, _, err := judge.Load(ctx, ".", m.dir)
 	if err != nil {
 		return err
 	}
@@ -196,7 +194,7 @@ func (m *mutation) printReport(j *judge.Judge) error {
 		}
 		return a.Line - b.Line
 	})
-	shares, failing := judge.Count(m.verdicts, j.Mutants(), j.Simulated), j.Failing()
+	shares, failing := judge.Count(m.verdicts, j.Mutants()), j.Failing()
 	if m.json {
 		e := json.NewEncoder(m.out)
 		e.SetIndent("", "  ")

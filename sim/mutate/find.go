@@ -4,12 +4,29 @@ import (
 	"go/ast"
 	"go/token"
 	"go/types"
+	"slices"
 	"strings"
 )
 
 // Mutants returns every possible mutant of the source, and the rewritten files that contain
 // them all.
 func (s *Source) Mutants() ([]*Mutant, []Rewritten) {
+	return s.find(func(uint32) bool { return true })
+}
+
+// Rewrite returns the rewritten files that contain only some of the mutants. A binary with all of them
+// takes about 40 % longer for a simulation.
+func (s *Source) Rewrite(selected []*Mutant) []Rewritten {
+	numbers := map[uint32]bool{}
+	for _, m := range selected {
+		numbers[m.Number] = true
+	}
+	_, files := s.find(func(number uint32) bool { return numbers[number] })
+	return files
+}
+
+// find returns every possible mutant, and the rewritten files that contain those whose number is wanted.
+func (s *Source) find(wanted func(number uint32) bool) ([]*Mutant, []Rewritten) {
 	var all []*Mutant
 	var files []Rewritten
 	for _, p := range s.packages {
@@ -28,8 +45,8 @@ func (s *Source) Mutants() ([]*Mutant, []Rewritten) {
 				m.identify(seen[key])
 				seen[key]++
 			}
-			if found.mutants != nil {
-				all = append(all, found.mutants...)
+			all = append(all, found.mutants...)
+			if found.edits = slices.DeleteFunc(found.edits, func(e edit) bool { return !wanted(e.mutant) }); len(found.edits) > 0 {
 				files = append(files, Rewritten{f.name, found.rewrite()})
 			}
 		}
@@ -76,6 +93,9 @@ func (f *finder) visit(n ast.Node) bool {
 		f.dropStatements(n.Body)
 		f.negateAll(n.List) // only boolean expressions are affected
 	case *ast.IfStmt:
+		if n.Else == nil && f.guardsAssertion(n) {
+			return false
+		}
 		f.negate(n.Cond)
 	case *ast.ReturnStmt:
 		f.negateAll(n.Results)

@@ -16,6 +16,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // Source holds the parsed and type-checked packages of a module.
@@ -47,14 +48,33 @@ type listedPackage struct {
 	Export          string // file with the package's export data
 }
 
+// Linked returns the directories of the packages of impl that the simulator links, relative to the module and sorted.
+// flags are those of the simulator's go build.
+func Linked(ctx context.Context, module string, flags ...string) ([]string, error) {
+	all, err := list(ctx, module, []string{"cmd/apus-sim"}, flags)
+	var linked []string
+	for _, p := range all {
+		if rest, ok := strings.CutPrefix(p.ImportPath, "apus/impl/"); ok {
+			linked = append(linked, "impl/"+rest)
+		}
+	}
+	slices.Sort(linked)
+	return linked, err
+}
+
 // Load loads packages of the module in the directory module. Packages are named by their
 // directories, relative to the module.
 func Load(ctx context.Context, module string, packages []string) (*Source, error) {
+	return LoadWith(ctx, module, packages)
+}
+
+// LoadWith is like [Load], with flags for go build. Loading compiles the packages, unless an earlier build had the same flags.
+func LoadWith(ctx context.Context, module string, packages []string, flags ...string) (*Source, error) {
 	module, err := filepath.Abs(module)
 	if err != nil {
 		return nil, err
 	}
-	known, err := list(ctx, module, append([]string{"sim/mutate/toggle"}, packages...))
+	known, err := list(ctx, module, append([]string{"sim/mutate/toggle"}, packages...), append([]string{"-export"}, flags...))
 	if err != nil {
 		return nil, err
 	}
@@ -83,14 +103,14 @@ func Load(ctx context.Context, module string, packages []string) (*Source, error
 	return s, nil
 }
 
-// list compiles the packages and their dependencies, and returns their descriptions.
-func list(ctx context.Context, module string, packages []string) ([]listedPackage, error) {
-	args := []string{"list", "-export", "-deps", "-json=ImportPath,Dir,GoFiles,Export"}
+// list returns the descriptions of the packages and their dependencies.
+func list(ctx context.Context, module string, packages, flags []string) ([]listedPackage, error) {
+	args := append([]string{"list", "-deps", "-json=ImportPath,Dir,GoFiles,Export"}, flags...)
 	for _, path := range packages {
 		args = append(args, "./"+path)
 	}
 	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir = module
+	cmd.Dir, cmd.Env = module, append(os.Environ(), "CGO_ENABLED=0") // like the simulator
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

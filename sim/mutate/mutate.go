@@ -1,9 +1,9 @@
-// Package mutate generates mutants for mutation testing. It searches the packages that store
-// data and choose responses for places where a common mistake fits: a negated condition, an
+// Package mutate generates mutants for mutation testing. It searches the packages of impl that
+// the simulator links for places where a common mistake fits: a negated condition, an
 // omitted statement or error check, an off-by-one bound, two swapped arguments, or && confused
 // with ||.
 //
-// All mutants are compiled into one binary and enabled by its arguments
+// The mutants are compiled into one binary and enabled by its arguments
 // ([apus/sim/mutate/toggle]). The source is rewritten into a separate directory, for go build
 // -overlay. Insertions stay within their line, so that the line numbers in a panic match the
 // original.
@@ -15,25 +15,6 @@ import (
 	"fmt"
 	"strings"
 )
-
-// Packages lists the packages to mutate: those in which a mistake loses data or causes a wrong
-// response. Configuration parsers, tools, metrics and the interfaces to the operating system
-// are excluded, because no simulation runs them or a bug in them shows immediately.
-var Packages = []string{
-	"impl/account", "impl/account/reaper",
-	"impl/client/backend", "impl/lib/caspaxos",
-	"impl/db/broker", "impl/db/server", "impl/db/sqlitevfs", "impl/db/store",
-	"impl/container", "impl/container/reconciler", "impl/container/syncer", "impl/container/syncstore",
-	"impl/container/updater",
-	"impl/db/auditor", "impl/db/replication", "impl/db/replicator",
-	"impl/storage/diskfile",
-	"impl/object/expirer", "impl/queue/expiry",
-	"impl/lib/groupcommit", "impl/db/misplaced",
-	"impl/object", "impl/object/auditor", "impl/object/reconstructor", "impl/object/repair",
-	"impl/object/replicator", "impl/object/updater",
-	"impl/proxy", "impl/proxy/fanout", "impl/proxy/fragments",
-	"impl/storage/redolog", "impl/object/ssync",
-}
 
 // Mutant is one mutation of the source.
 type Mutant struct {

@@ -24,6 +24,19 @@ var reportingOnly = map[string]bool{
 	"log/slog": true, "apus/impl/event": true, "apus/impl/telemetry/logs": true, "apus/impl/telemetry/recon": true,
 	"apus/impl/rare": true, "apus/impl/container/reconciler.count": true,
 	"apus/impl/swift.E": true, // builds the text of an error
+	assertPath:          true, // a mutated assertion would detect itself
+}
+
+const assertPath = "apus/impl/assert"
+
+// guardsAssertion reports whether an if statement handles the error of an assertion, or encloses expensive assertions.
+func (f *finder) guardsAssertion(s *ast.IfStmt) bool {
+	if init, ok := s.Init.(*ast.AssignStmt); ok {
+		call, ok := init.Rhs[0].(*ast.CallExpr)
+		return ok && f.calls(call, assertPath, "Check")
+	}
+	call, ok := s.Cond.(*ast.CallExpr)
+	return ok && f.calls(call, assertPath, "Thorough")
 }
 
 // dropStatements generates mutants that each omit one statement.

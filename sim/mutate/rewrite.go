@@ -27,6 +27,7 @@ type Rewritten struct {
 
 // edit replaces width bytes at an offset in a file with text.
 type edit struct {
+	mutant    uint32 // the number of the last mutant that was added
 	at, width int
 	text      string
 	// closes is true if the edit closes a wrapper that opens at the offset other. Otherwise it
@@ -41,13 +42,13 @@ type edit struct {
 func (f *finder) wrap(n ast.Node, before, after string) {
 	from, to := f.offset(n.Pos()), f.offset(n.End())
 	f.edits = append(f.edits,
-		edit{at: from, text: before, other: to},
-		edit{at: to, text: after, closes: true, other: from, nth: len(f.edits)})
+		edit{mutant: f.number, at: from, text: before, other: to},
+		edit{mutant: f.number, at: to, text: after, closes: true, other: from, nth: len(f.edits)})
 }
 
 // replace replaces a token.
 func (f *finder) replace(at token.Pos, word, by string) {
-	f.edits = append(f.edits, edit{at: f.offset(at), width: len(word), text: by})
+	f.edits = append(f.edits, edit{mutant: f.number, at: f.offset(at), width: len(word), text: by})
 }
 
 // rewrite returns the text of the file with all edits applied. At the same offset, closing

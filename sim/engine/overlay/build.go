@@ -94,10 +94,14 @@ func Compile(ctx context.Context, overlay, binary, pkg string) *exec.Cmd {
 	return CompileWith(ctx, overlay, binary, pkg)
 }
 
+// Flags returns the flags with which [Compile] compiles packages. A go command with the same flags and CGO_ENABLED=0 reuses them.
+func Flags(overlay string) []string {
+	return []string{"-tags", Tag, "-overlay", overlay, "-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false"} // see engine.mk
+}
+
 // CompileWith is like [Compile], with additional flags for go build.
 func CompileWith(ctx context.Context, overlay, binary, pkg string, flags ...string) *exec.Cmd {
-	args := []string{"build", "-tags", Tag, "-overlay", overlay, "-ldflags", "-X testing.testBinary=1", "-o", binary}
-	args = append(args, "-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false") // see engine.mk
+	args := append([]string{"build", "-ldflags", "-X testing.testBinary=1", "-o", binary}, Flags(overlay)...)
 	cmd := exec.CommandContext(ctx, "go", append(append(args, flags...), pkg)...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	return cmd

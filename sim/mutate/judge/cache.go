@@ -15,6 +15,8 @@ type record struct {
 	State    string `json:"state"`            // hash of the detector's sources
 	Mutant   string `json:"mutant,omitempty"` // empty for a baseline run
 	result
+	// Missed reports that the run has not reached the mutant.
+	Missed bool `json:"missed,omitempty"`
 	// Reached lists the mutants that a baseline run reached.
 	Reached []string `json:"reached,omitempty"`
 }

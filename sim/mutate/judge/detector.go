@@ -35,6 +35,8 @@ type detector struct {
 	err     error // from the baseline run
 	base    record
 	reached map[string]bool // by mutant ID
+	// like is the first seed of the same kind, until this one has had its baseline run.
+	like *detector
 }
 
 // result is the outcome of a run.
@@ -67,11 +69,19 @@ func (j *Judge) compileOnce(what string, command func(context.Context) *exec.Cmd
 const baseLimit = 5 * time.Minute
 
 // limit returns the time after which a run with a mutant counts as hung.
-func (w *detector) limit() time.Duration { return w.extraTime + 4*w.base.CPU }
+func (w *detector) limit() time.Duration {
+	if w.like != nil { // seeds of one kind differ; a failure is repeated with the exact limit
+		return w.extraTime + 8*w.cost()
+	}
+	return w.extraTime + 4*w.cost()
+}
+
+// cost returns the CPU time of the baseline run, or an estimate.
+func (w *detector) cost() time.Duration { return cmp.Or(w.like, w).base.CPU }
 
 // prepare performs the baseline run, once.
 func (w *detector) prepare(ctx context.Context) error {
-	w.once.Do(func() { w.err = w.runBaseline(ctx) })
+	w.once.Do(func() { w.like, w.err = nil, w.runBaseline(ctx) })
 	return w.err
 }
 
@@ -114,7 +124,7 @@ func (w *detector) execute(ctx context.Context, numbers []uint32, limit time.Dur
 	if err := w.compile(ctx); err != nil {
 		return r, nil, err
 	}
-	dir := filepath.Join(w.j.Dir, "run", fmt.Sprintf("%05d-%05d", w.number, cmp.Or(numbers...))) // all names have the same length
+	dir := filepath.Join(w.j.Dir, "run", fmt.Sprintf("%05d-%06d", w.number, cmp.Or(numbers...))) // all names have the same length
 	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
 		return r, nil, err
 	}
@@ -131,8 +141,8 @@ func (w *detector) execute(ctx context.Context, numbers []uint32, limit time.Dur
 	return r, reached, err
 }
 
-// reaches reports whether the detector executes the code that a mutant changes.
-func (w *detector) reaches(id string) bool { return w.reached[id] }
+// reaches reports whether the detector may execute the code that a mutant changes.
+func (w *detector) reaches(id string) bool { return w.like != nil || w.reached[id] }
 
 // try runs the detector with a mutant.
 func (w *detector) try(ctx context.Context, m *mutate.Mutant, rerun bool) (result, error) {

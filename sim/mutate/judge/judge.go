@@ -2,10 +2,12 @@
 // the simulator's seeds of the default scenario. The second are the unit tests of the mutated
 // package and of the packages that import it.
 //
-// Every detector first runs without a mutant. That baseline run must pass, and records which
-// mutants it reaches. Only those are tried on it. A mutant is tried until a detector fails:
-// first the cheapest run of each kind, then the second cheapest of each, and so on. Fast seeds
-// run with one mutant at a time. The others run with all mutants that have survived those.
+// Only the selected mutants are compiled in. A mutant is tried until a detector fails that passes without any, in its
+// baseline run. A baseline run also records which mutants the detector reaches, and only those are tried on it.
+//
+// The first seed of each kind begins with its baseline run. The cheapest few of these that reach a mutant run with it
+// alone, which detects most. Then every seed runs with all survivors at once: first the cheapest of each kind, then the
+// second of each, and so on. Most of these runs pass, and only a failure takes a baseline run and a bisection.
 package judge
 
 import (
@@ -35,10 +37,12 @@ type Config struct {
 	Module string // the directory that contains go.mod
 	Dir    string // for binaries and cached results
 	Seeds  []uint // of the scenario
+	// Select returns the mutants to test, among all possible ones.
+	Select func(all []*mutate.Mutant) ([]*mutate.Mutant, error)
 	// Kind returns the kind of run that a seed selects.
 	Kind func(seed uint64) string
 	// Tries is the maximum number of fast seeds, among those that reach a mutant, on which it is
-	// tried.
+	// tried alone.
 	Tries int
 	// Tests enables unit tests for mutants that survive the simulator.
 	Tests bool
@@ -59,8 +63,10 @@ type Config struct {
 // Judge tests mutants.
 type Judge struct {
 	Config
+	packages  []string // that are mutated
 	source    *mutate.Source
-	mutants   []*mutate.Mutant
+	mutants   []*mutate.Mutant // all possible ones
+	selected  []*mutate.Mutant
 	overlay   string // JSON file with the rewritten source, for unit tests
 	hasher    *sourceHasher
 	cache     *resultCache
@@ -73,7 +79,7 @@ type Judge struct {
 	}
 }
 
-// New rewrites the source with all mutants. The caller must close the Judge.
+// New rewrites the source with the selected mutants. The caller must close the Judge.
 func New(ctx context.Context, c Config) (*Judge, error) {
 	j := &Judge{Config: c, tests: map[string]*detector{}}
 	var err error
@@ -81,22 +87,30 @@ func New(ctx context.Context, c Config) (*Judge, error) {
 		return nil, err
 	}
 	j.Progress("reading the source")
-	if j.source, err = mutate.Load(ctx, c.Module, mutate.Packages); err != nil {
+	if j.source, j.packages, err = Load(ctx, c.Module, j.Dir); err != nil {
 		return nil, err
 	}
-	if j.hasher, err = newSourceHasher(ctx, c.Module, mutate.Packages); err != nil {
+	j.mutants, _ = j.source.Mutants()
+	if j.selected, err = c.Select(j.mutants); err != nil {
 		return nil, err
 	}
-	mutants, files := j.source.Mutants()
-	j.mutants = mutants
-	replace, err := j.source.Write(filepath.Join(j.Dir, "src"), files)
+	if j.hasher, err = newSourceHasher(ctx, c.Module, j.packages); err != nil {
+		return nil, err
+	}
+	for _, m := range j.selected { // they change the schedule of a seed even while they are disabled
+		j.hasher.variant += m.ID
+	}
+	replace, err := j.source.Write(filepath.Join(j.Dir, "src"), j.source.Rewrite(j.selected))
 	if err != nil {
 		return nil, err
 	}
 	if j.overlay, err = writeOverlay(filepath.Join(j.Dir, "tests.json"), replace); err != nil {
 		return nil, err
 	}
-	for _, p := range mutate.Packages {
+	for _, p := range j.packages {
+		if !j.Tests || !j.hasher.hasTests(p) {
+			continue
+		}
 		if j.tests[p], err = j.testDetector(p); err != nil {
 			return nil, err
 		}
@@ -112,17 +126,33 @@ func New(ctx context.Context, c Config) (*Judge, error) {
 	return j, err
 }
 
+// Load loads the packages of impl that the simulator links, and returns their names too. It writes files below dir.
+func Load(ctx context.Context, module, dir string) (*mutate.Source, []string, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	unchanged, err := overlay.WriteInstalled(ctx, filepath.Join(dir, "runtime"), nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	flags := overlay.Flags(unchanged) // the build of this program has compiled the packages with them
+	packages, err := mutate.Linked(ctx, module, flags...)
+	if err != nil {
+		return nil, nil, err
+	}
+	source, err := mutate.LoadWith(ctx, module, packages, flags...)
+	return source, packages, err
+}
+
 // Close closes the result cache.
 func (j *Judge) Close() error { return j.cache.close() }
 
 // Mutants returns all possible mutants.
 func (j *Judge) Mutants() []*mutate.Mutant { return j.mutants }
 
-// Simulated reports whether any seed reaches a mutant. It is valid once Run has finished the
-// baseline runs.
-func (j *Judge) Simulated(id string) bool {
-	return slices.ContainsFunc(j.simulator, func(w *detector) bool { return w.reaches(id) })
-}
+// Selected returns the mutants that Run can test.
+func (j *Judge) Selected() []*mutate.Mutant { return j.selected }
 
 // Failing returns the detectors that were skipped because they fail without a mutant.
 func (j *Judge) Failing() []string {
@@ -149,7 +179,7 @@ type Finding struct {
 	// Reached lists the runs that executed the mutated code, up to the one that detected it.
 	Reached []string `json:"reached,omitempty"`
 	// Changed is the number of those runs that passed but diverged from their baseline. It is
-	// known only for the simulator's runs with a single mutant.
+	// known only for the simulator's runs with a single mutant, on seeds that have had a baseline run.
 	Changed int `json:"changed,omitempty"`
 }
 
@@ -162,7 +192,7 @@ func (j *Judge) Run(ctx context.Context, mutants []*mutate.Mutant, rerun bool, e
 	if err := j.runBaselines(ctx); err != nil {
 		return err
 	}
-	fast := slices.DeleteFunc(slices.Clone(j.simulator), (*detector).isSlow)
+	fast := slices.DeleteFunc(slices.Clone(j.simulator), func(w *detector) bool { return w.like != nil || w.isSlow() })
 	var mu sync.Mutex
 	var survivors []*Verdict
 	finish := func(ctx context.Context, v *Verdict) error {
@@ -221,10 +251,18 @@ func (j *Judge) runTests(ctx context.Context, v *Verdict, rerun bool) error {
 	return err
 }
 
-// runBaselines runs the simulator's seeds without a mutant. Unit tests are compiled and get
-// their baseline run when they are first needed.
+// runBaselines runs the first seed of each kind without a mutant. The other detectors get
+// their baseline run when it is first needed.
 func (j *Judge) runBaselines(ctx context.Context) error {
-	err := forEach(ctx, j.Jobs, j.simulator, func(ctx context.Context, w *detector) error { return w.prepare(ctx) })
+	var first []*detector
+	for _, w := range j.simulator {
+		if i := slices.IndexFunc(first, func(other *detector) bool { return other.kind == w.kind }); i >= 0 {
+			w.like = first[i]
+		} else {
+			first = append(first, w)
+		}
+	}
+	err := forEach(ctx, j.Jobs, first, func(ctx context.Context, w *detector) error { return w.prepare(ctx) })
 	interleaveByCost(j.simulator)
 	return err
 }
@@ -232,7 +270,7 @@ func (j *Judge) runBaselines(ctx context.Context) error {
 // interleaveByCost sorts detectors by cost, with the cheapest of each kind before the second
 // cheapest of any.
 func interleaveByCost(detectors []*detector) {
-	slices.SortStableFunc(detectors, func(a, b *detector) int { return cmp.Compare(a.base.CPU, b.base.CPU) })
+	slices.SortStableFunc(detectors, func(a, b *detector) int { return cmp.Compare(a.cost(), b.cost()) })
 	before, round := map[string]int{}, map[*detector]int{}
 	for _, w := range detectors {
 		round[w] = before[w.kind]
@@ -245,12 +283,12 @@ func interleaveByCost(detectors []*detector) {
 // of its direct importers.
 func (j *Judge) testsFor(path string) []*detector {
 	out := []*detector{j.tests[path]}
-	for _, p := range mutate.Packages {
+	for _, p := range j.packages {
 		if slices.Contains(j.hasher.known["apus/"+p].Imports, "apus/"+path) {
 			out = append(out, j.tests[p])
 		}
 	}
-	return out
+	return slices.DeleteFunc(out, func(w *detector) bool { return w == nil }) // packages without tests
 }
 
 // detect tries a mutant on detectors until one detects it or the tries are used up.
@@ -282,7 +320,7 @@ func (j *Judge) detect(ctx context.Context, m *mutate.Mutant, detectors []*detec
 func (f *Finding) add(w *detector, r result) {
 	if f.Reached = append(f.Reached, w.name); r.Failed != "" {
 		f.By, f.Why = w.name, r.Failed
-	} else if r.Trace != "" && r.Trace != w.base.Trace {
+	} else if r.Trace != "" && w.base.Trace != "" && r.Trace != w.base.Trace {
 		f.Changed++
 	}
 }

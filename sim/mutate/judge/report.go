@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -22,9 +23,23 @@ type Shares struct {
 	Either    int    `json:"either"`
 	Unreached int    `json:"unreached"` // mutants that neither kind of detector reached
 	// Possible is the number of possible mutants, tested or not. Reached is the number of
-	// those that the simulator's seeds reach.
+	// Mutants that the simulator's seeds reach.
 	Possible int `json:"possible"`
 	Reached  int `json:"reached"`
+	// Low and High bound the share of all mutants that the simulator detects, with 95 % confidence.
+	Low  float64 `json:"low"`
+	High float64 `json:"high"`
+}
+
+// wilson returns the Wilson score interval of a share of n in of, with 95 % confidence.
+func wilson(n, of int) (low, high float64) {
+	if of == 0 {
+		return 0, 1
+	}
+	const z = 1.959964
+	hits, size := float64(n), float64(of)
+	centre, margin := hits+z*z/2, z*math.Sqrt(hits*(size-hits)/size+z*z/4)
+	return max(0, (centre-margin)/(size+z*z)), min(1, (centre+margin)/(size+z*z))
 }
 
 func (s *Shares) add(v Verdict) {
@@ -38,6 +53,7 @@ func (s *Shares) add(v Verdict) {
 		true bool
 	}{
 		{&s.Simulator, v.Simulator.Found()},
+		{&s.Reached, v.Simulator.Reached != nil},
 		{&s.Tests, v.Tests.Found()},
 		{&s.Tested, v.Tests != nil},
 		{&s.Either, v.Found()},
@@ -57,9 +73,8 @@ func (v Verdict) Unreached() bool {
 	return v.Simulator.Reached == nil && (v.Tests == nil || v.Tests.Reached == nil)
 }
 
-// Count returns the counts for each package, sorted by name, followed by the total. It calls
-// reached for each possible mutant to find out whether the simulator reaches it.
-func Count(verdicts []Verdict, possible []*mutate.Mutant, reached func(id string) bool) []Shares {
+// Count returns the counts for each package, sorted by name, followed by the total.
+func Count(verdicts []Verdict, possible []*mutate.Mutant) []Shares {
 	all := Shares{Package: "all"}
 	var out []Shares
 	of := func(path string) *Shares {
@@ -74,25 +89,29 @@ func Count(verdicts []Verdict, possible []*mutate.Mutant, reached func(id string
 		all.add(v)
 	}
 	for _, m := range possible {
-		for _, s := range []*Shares{of(m.Package), &all} {
-			s.Possible++
-			if reached(m.ID) {
-				s.Reached++
-			}
-		}
+		of(m.Package).Possible++
+		all.Possible++
 	}
 	slices.SortFunc(out, func(a, b Shares) int { return cmp.Compare(a.Package, b.Package) })
-	return append(out, all)
+	out = append(out, all)
+	for i, s := range out {
+		out[i].Low, out[i].High = wilson(s.Simulator, s.Mutants)
+	}
+	return out
 }
 
-// PrintTable prints the counts as a table.
+// PrintTable prints the counts as a table. It omits packages of which no mutant was tested.
 func PrintTable(out io.Writer, shares []Shares) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "package\tmutants\tsimulator\tunit tests\teither\tnever reached\tequivalent\tsimulator reaches\t")
+	fmt.Fprintln(w, "package\tmutants\tsimulator\t95% interval\tunit tests\teither\tnever reached\tequivalent\tsimulator reaches\t")
 	for _, s := range shares {
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%d\t%d\t%s\t\n", s.Package, s.Mutants,
-			formatShare(s.Simulator, s.Mutants), formatShare(s.Tests, s.Tested), formatShare(s.Either, s.Mutants), s.Unreached, s.Equal,
-			formatShare(s.Reached, s.Possible))
+		if s.Mutants+s.Equal == 0 {
+			continue
+		}
+		fmt.Fprintf(w, "%s\t%d\t%s\t%.0f-%.0f%%\t%s\t%s\t%d\t%d\t%s\t\n", s.Package, s.Mutants,
+			formatShare(s.Simulator, s.Mutants), 100*s.Low, 100*s.High,
+			formatShare(s.Tests, s.Tested), formatShare(s.Either, s.Mutants), s.Unreached, s.Equal,
+			formatShare(s.Reached, s.Mutants))
 	}
 	return w.Flush()
 }
@@ -126,8 +145,17 @@ func (f Finding) print(out io.Writer, label string) {
 	case f.Reached == nil:
 		fmt.Fprintf(out, "  %s: never reached\n", label)
 	case f.Changed == 0:
-		fmt.Fprintf(out, "  %s: not found by %s\n", label, strings.Join(f.Reached, ", "))
+		fmt.Fprintf(out, "  %s: not found by %s\n", label, f.runs())
 	default:
-		fmt.Fprintf(out, "  %s: not found by %s, of which %d changed behaviour\n", label, strings.Join(f.Reached, ", "), f.Changed)
+		fmt.Fprintf(out, "  %s: not found by %s, of which %d changed behaviour\n", label, f.runs(), f.Changed)
 	}
+}
+
+// runs names the first runs that reached the mutant, and counts the others.
+func (f Finding) runs() string {
+	const most = 8
+	if len(f.Reached) <= most {
+		return strings.Join(f.Reached, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(f.Reached[:most], ", "), len(f.Reached)-most)
 }

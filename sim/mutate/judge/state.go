@@ -20,9 +20,10 @@ import (
 // sourceHasher computes the hash on which a detector's results depend: all files of the module
 // that are compiled into it, and the modules that it uses.
 type sourceHasher struct {
-	module string
-	known  map[string]listedPackage
-	sums   map[string][]byte // of files
+	module  string
+	variant string // names what else is compiled in
+	known   map[string]listedPackage
+	sums    map[string][]byte // of files
 }
 
 // listedPackage is a package as go list describes it.
@@ -59,11 +60,17 @@ func newSourceHasher(ctx context.Context, module string, packages []string) (*so
 	}
 }
 
+// hasTests reports whether a package has test files.
+func (s *sourceHasher) hasTests(name string) bool {
+	_, ok := s.known["apus/"+name+".test"]
+	return ok
+}
+
 // hashProgram returns the source hash of a program that consists of the named packages. A name
 // with the suffix ".test" stands for that package's tests.
 func (s *sourceHasher) hashProgram(packages ...string) (string, error) {
 	all := sha256.New()
-	io.WriteString(all, runtime.Version())
+	io.WriteString(all, runtime.Version()+s.variant)
 	for _, name := range packages {
 		root, ok := s.known["apus/"+name]
 		if !ok {

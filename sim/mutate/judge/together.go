@@ -11,18 +11,19 @@ import (
 )
 
 // isSlow reports whether a seed takes too long to run it once for each mutant.
-func (w *detector) isSlow() bool { return w.base.CPU > 1500*time.Millisecond }
+func (w *detector) isSlow() bool { return w.cost() > 5*time.Second }
 
-// detectTogether adds the results of the slow seeds to some verdicts. Each seed runs with all of their mutants
+// detectTogether adds the results of the remaining seeds to some verdicts. Each seed runs with all of their mutants
 // that remain, but with only one of each function at a time. [mutant.Pool] bisects a failure.
 func (j *Judge) detectTogether(ctx context.Context, verdicts []*Verdict, rerun bool) error {
-	slow := slices.DeleteFunc(slices.Clone(j.simulator), func(w *detector) bool { return !w.isSlow() })
 	byNumber := map[uint32]*Verdict{}
 	for _, v := range verdicts {
-		for i := 0; rerun && i < len(slow); i++ {
-			j.cache.forget(slow[i], v.ID)
+		for _, w := range j.simulator {
+			if rerun && !slices.Contains(v.Simulator.Reached, w.name) {
+				j.cache.forget(w, v.ID)
+			}
 		}
-		if !j.cachedFinding(v, slow).Found() {
+		if !j.cachedFinding(v).Found() {
 			byNumber[v.Number] = v
 		}
 	}
@@ -30,24 +31,32 @@ func (j *Judge) detectTogether(ctx context.Context, verdicts []*Verdict, rerun b
 	pool.Conflict = func(a, b uint32) bool { // they can cancel each other
 		return byNumber[a].File == byNumber[b].File && byNumber[a].Function == byNumber[b].Function
 	}
-	err := forEach(ctx, j.Jobs, slow, func(ctx context.Context, w *detector) error {
+	err := forEach(ctx, j.Jobs, j.simulator, func(ctx context.Context, w *detector) error {
 		j.Progress(fmt.Sprintf("%d survivors on %s", len(pool.Remaining()), w.name))
+		if _, cached := j.cache.get(w, ""); cached {
+			if err := w.prepare(ctx); err != nil {
+				return err
+			}
+		}
 		t := &groupTrial{w: w, verdicts: byNumber}
 		pool.Try(uint64(w.number), func(numbers []uint32, maxEvents int64) mutant.Outcome { return t.run(ctx, numbers, maxEvents) }, t.save)
 		return t.err
 	})
 	for _, v := range verdicts {
-		v.Simulator = *j.cachedFinding(v, slow)
+		v.Simulator = *j.cachedFinding(v)
 	}
 	return err
 }
 
-// cachedFinding returns the simulator's finding in a verdict, with the cached results of further seeds.
-func (j *Judge) cachedFinding(v *Verdict, seeds []*detector) *Finding {
+// cachedFinding returns the simulator's finding in a verdict, with the cached results of the other seeds.
+func (j *Judge) cachedFinding(v *Verdict) *Finding {
 	f := v.Simulator
 	f.Reached = slices.Clone(f.Reached)
-	for _, w := range seeds {
-		if r, ok := j.cache.get(w, v.ID); ok && !f.Found() {
+	for _, w := range j.simulator {
+		if slices.Contains(v.Simulator.Reached, w.name) {
+			continue
+		}
+		if r, ok := j.cache.get(w, v.ID); ok && !r.Missed && !f.Found() {
 			f.add(w, r.result)
 		}
 	}
@@ -70,23 +79,32 @@ func (t *groupTrial) run(ctx context.Context, numbers []uint32, maxEvents int64)
 		_, cached := w.j.cache.get(w, t.verdicts[n].ID)
 		return cached || !w.reaches(t.verdicts[n].ID)
 	})
-	if len(numbers) == 0 || t.err != nil { // the baseline run has passed
+	if len(numbers) == 0 || t.err != nil { // also the run without a mutant, which has passed after the first failure
 		return mutant.Outcome{}
 	}
 	var reached []byte
 	if t.last, reached, t.err = w.execute(ctx, numbers, w.limit(), maxEvents); t.err != nil {
 		return mutant.Outcome{}
 	}
+	if t.last.Failed != "" {
+		if t.err = w.prepare(ctx); t.err != nil || w.base.Failed != "" {
+			return mutant.Outcome{}
+		}
+	}
 	if len(numbers) > 1 {
 		t.last.Trace = "" // any of them may have changed it
 	}
 	out := mutant.Outcome{Failed: t.last.Failed != "", Events: t.last.events}
 	out.Reached = slices.DeleteFunc(slices.Clone(numbers), func(n uint32) bool { return reached[n] == 0 })
-	if out.Failed || maxEvents > 0 || len(out.Reached) == 0 {
+	if out.Failed || maxEvents > 0 {
 		return out
 	}
-	for _, n := range out.Reached {
-		t.save(n)
+	for _, n := range numbers {
+		if reached[n] != 0 {
+			t.save(n)
+		} else if w.like != nil || len(out.Reached) == 0 { // nothing suggests that another run would reach it
+			t.put(n, true)
+		}
 	}
 	if bypassed := t.run(ctx, numbers, 0); bypassed.Failed { // the others may have kept their code from running
 		return bypassed
@@ -95,8 +113,10 @@ func (t *groupTrial) run(ctx context.Context, numbers []uint32, maxEvents int64)
 }
 
 // save caches the last result for a mutant.
-func (t *groupTrial) save(number uint32) {
+func (t *groupTrial) save(number uint32) { t.put(number, false) }
+
+func (t *groupTrial) put(number uint32, missed bool) {
 	if t.err == nil {
-		t.err = t.w.j.cache.put(record{Detector: t.w.name, State: t.w.state, Mutant: t.verdicts[number].ID, result: t.last})
+		t.err = t.w.j.cache.put(record{Detector: t.w.name, State: t.w.state, Mutant: t.verdicts[number].ID, Missed: missed, result: t.last})
 	}
 }

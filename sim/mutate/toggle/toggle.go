@@ -24,7 +24,7 @@ var set []byte
 
 // reached has a byte for each mutant, which is set to 1 when execution reaches a point where
 // the mutant makes a difference.
-var reached = make([]byte, 1<<16)
+var reached = make([]byte, 1<<18)
 
 // memoryLimit caps the memory of a process, because a mutant may allocate without bound on a
 // shared machine.
