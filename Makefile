@@ -96,9 +96,9 @@ sim: $(SIM)
 	$(strip $(SIM) run --first $(FIRST) $(addprefix --seeds ,$(or $(SEEDS),$(if $(FOR),,$(FIXED_SEEDS)))) \
 	  $(if $(FOR),--stop-after $(FOR)) $(if $(SCENARIO),--scenario $(SCENARIO)))
 
-## coverage: list the code in impl that SEEDS (50) seeds of SCENARIO (general) never reach, in out/coverage
+## coverage: list the code in impl that the seeds of make sim, or SEEDS seeds of SCENARIO, never reach, in out/coverage
 coverage: $(SIM)
-	$(SIM) coverage --out $(OUT)/coverage $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SCENARIO),--scenario $(SCENARIO))
+	$(SIM) coverage --out $(OUT)/coverage --first $(FIRST) --seeds $(or $(SEEDS),$(FIXED_SEEDS)) --scenario $(or $(SCENARIO),default)
 
 ## nightly: run NIGHT (500) seeds each of targeted, general and cases, which together must hit all coverage marks, then a coverage-guided search for EXPLORE (10m)
 nightly: $(SIM)

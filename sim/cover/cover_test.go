@@ -52,9 +52,9 @@ func TestReports(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"apus/impl/b/b.go:2.10,2.21", "apus/impl/a/a.go:3.34,4.11"}, covered)
 
-	require.Equal(t, ` 30.0%      3 of     10 statements  impl/a
-100.0%      1 of      1 statements  impl/b
- 36.4%      4 of     11 statements  total of the 2 packages that the simulator links
+	require.Equal(t, ` 30.0%      3 of     10 statements,     7 never reached  impl/a
+100.0%      1 of      1 statements,     0 never reached  impl/b
+ 36.4%      4 of     11 statements,     7 never reached  total of the 2 packages that the simulator links
 `, p.Summary())
 	require.Contains(t, p.String(), "mode: count\napus/impl/a/a.go:3.34,4.11 1 2\napus/impl/a/a.go:4.11,5.12 1 0\n")
 

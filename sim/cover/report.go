@@ -26,8 +26,8 @@ func (b *block) pkg() string { return path.Dir(b.file) }
 
 func (b *block) covered() bool { return b.runs > 0 }
 
-// Summary returns the percentage of covered statements for each package, and in the last line
-// for all of them.
+// Summary returns the percentage of covered statements and the number of the others for each
+// package, and in the last line for all of them.
 func (p *Profile) Summary() string {
 	var out strings.Builder
 	row := func(name string, blocks []*block) {
@@ -38,7 +38,7 @@ func (p *Profile) Summary() string {
 				covered += b.statements
 			}
 		}
-		fmt.Fprintf(&out, "%5.1f%% %6d of %6d statements  %s\n", 100*float64(covered)/float64(max(total, 1)), covered, total, name)
+		fmt.Fprintf(&out, "%5.1f%% %6d of %6d statements, %5d never reached  %s\n", 100*float64(covered)/float64(max(total, 1)), covered, total, total-covered, name)
 	}
 	all := p.sorted()
 	packages := groupBy(all, (*block).pkg)
