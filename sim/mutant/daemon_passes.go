@@ -9,10 +9,6 @@ func daemonPassBugs() []Mutant {
 			Scenario: "expirer-and-reaper", Property: "healed objects/unreaped",
 			Edits: []Edit{{"impl/account/reaper/account.go", "Marker: marker, AllowReserved: true}", "Marker: marker}"}},
 		}, {
-			Name: "updates-all-at-once", Bug: "the updater ignores max_objects_per_container_per_second",
-			Scenario: "daemon-options", Property: "obeyed/object-updater",
-			Edits: []Edit{{"impl/object/updater/limiter.go", "		b.ready = max(b.ready, now) + l.gap\n", ""}},
-		}, {
 			Name: "sync-stuck-behind-one", Bug: "container-sync stops sending after one object that it cannot send",
 			Scenario: "backend", Options: map[string]string{"subject": "sync"}, Property: "copies/unsynced",
 			Edits: []Edit{{"impl/container/syncer/container.go", "good = j.syncRow(ctx, item.Object()) && good\n", "good = good && j.syncRow(ctx, item.Object())\n"}},

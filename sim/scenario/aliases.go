@@ -111,9 +111,9 @@ func Features(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return api.Features(ctx, w)
 }
 
-// Figures calls [daemons.Statistics].
+// Figures runs the scenario daemon-statistics, which is a preset of [General].
 func Figures(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return daemons.Statistics(ctx, w)
+	return Registry()["daemon-statistics"].Run(ctx, w)
 }
 
 // Filled runs the scenario full-disks, which is a preset of [General].
@@ -176,9 +176,9 @@ func Node(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return Registry()["node-crashes"].Run(ctx, w)
 }
 
-// Obeyed calls [daemons.DaemonOptions].
+// Obeyed runs the scenario daemon-options, which is a preset of [General].
 func Obeyed(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return daemons.DaemonOptions(ctx, w)
+	return Registry()["daemon-options"].Run(ctx, w)
 }
 
 // Planned calls [repair.Rebalance].

@@ -41,12 +41,14 @@ func Places() []Place {
 // once a workload or fault reaches it. From then on, a nightly run that misses it fails.
 func unreached() []string {
 	return []string{
+		"account-alone", // TestOptions in package daemons hits it
 		"fragment-broken",
 		"fragment-solitary",
 		"made-while-leaving",
 		"mounted-under-write",
 		"reclaim-put-off",
 		"replaced-by-unsure",
+		"ring-changed", // TestOptions in package daemons hits it
 		"sent-twice",
 	}
 }

@@ -10,9 +10,6 @@
 //	a proxy feature, with all kinds of aborted request   allFeatures in api/features.go
 //	a request to a storage node, at every crash point    node/crash_points_script.go
 //	a race between S3 requests                           conformance/s3/race*.go
-//	a value that a daemon reports                        daemons/statistics_table.go
-//
-// The scenario daemon-statistics fails on a reported value that has no row.
 //
 // # Options
 //

@@ -22,12 +22,12 @@ const Stride = 5
 var targeted = [Round]string{
 	"random", "conformance", "s3", "conformance", "aborted-requests", "backend-api", "s3", "misplaced-objects",
 	"conformance", "node-crashes", "s3", "lost-fragments", "node-crashes", "random", "backend-api", "random",
-	"daemon-options", "ring-rebalance", "races", "sharded", "backend", "conditional-writes", "missed-writes", "daemon-statistics",
+	"conflicting-rings", "ring-rebalance", "races", "sharded", "backend", "conditional-writes", "missed-writes", "aborted-requests",
 	"lost-fragments", "conflicting-rings", "node-crashes", "memcached", "shared-databases", "backend-api", "ring-rebalance", "conditional-writes",
 	"aborted-downloads", "iam", "races", "linearizability", "idle", "resource-budgets", "crash-points", "random",
 	"heal", "random", "crash-points", "managed", "container-sync", "random", "majority-down", "random",
-	"aborted-requests", "node-crashes", "misplaced-objects", "random", "conflicting-rings", "sharded", "random", "daemon-options",
-	"daemon-statistics", "random", "backend", "node-crashes", "managed", "memcached", "shared-databases", "random",
+	"aborted-requests", "node-crashes", "misplaced-objects", "random", "conflicting-rings", "sharded", "random", "expirer-and-reaper",
+	"health-report", "random", "backend", "node-crashes", "managed", "memcached", "shared-databases", "random",
 }
 
 // targetedScenario returns the scenario that a seed of [Targeted] runs.

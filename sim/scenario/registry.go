@@ -83,8 +83,6 @@ func Registry() map[string]*Entry {
 		"memcached":          {Doc: "Proxies share account and container information through memcached, and respond correctly while it fails. Takes seconds.", Run: api.Memcache, Options: parts},
 		"shared-databases":   {Doc: "Servers read and write databases correctly while another SQLite process writes to them, stalls or crashes. Takes seconds.", Run: node.ConcurrentAccess, Options: parts},
 		"idle":               {Doc: "The daemons of an idle cluster use almost no resources. Takes seconds.", Run: daemons.Idle, Options: parts},
-		"daemon-statistics":  {Doc: "The logs, metrics and recon data of each daemon match what it did on disk. Takes seconds.", Run: daemons.Statistics, Options: parts},
-		"daemon-options":     {Doc: "Daemons honour their configured rates, ages, delays, modes and timeouts. Takes seconds.", Run: daemons.DaemonOptions, Options: parts},
 
 		"backend-api": {Doc: "Each storage server returns the same status, headers and body as Python Swift for every kind of request. Takes seconds.", Run: node.Servers, Options: parts},
 
@@ -118,6 +116,9 @@ func Registry() map[string]*Entry {
 		"majority-down":      preset("With a majority of replicas down, existing data is not reported as missing, and daemons do not act on a single replica.", "mode=beyond operator=policy features=swift,expiry"),
 		"container-sync":     preset("A synced container converges despite node and network faults, and accepts nothing without its key.", "mode=budget operator=none features=mirror,swift"),
 		"multipart-uploads":  preset("Under faults, the object of an S3 multipart upload is either complete or absent.", "mode=budget features=multipart,versioning"),
+
+		"daemon-options":    preset("Daemon passes keep every write. \"go test ./sim/scenario/daemons\" checks each of their options.", "mode=backend"),
+		"daemon-statistics": preset("What the daemons report lets \"apus health\" tell damage from health. \"go test ./sim/scenario/daemons\" checks each value.", "mode=budget health=on"),
 
 		"lifecycle": preset("S3 lifecycle rules delete exactly what they select, despite stale replicas and concurrent changes.", "mode=beyond operator=none features=lifecycle,versioning"),
 

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"apus/faults/plan"
@@ -22,12 +24,18 @@ import (
 	"apus/sim/scenario/harness"
 )
 
-// statsPassInterval is longer than a run of Statistics, so that daemons run only on request.
+// statsPassInterval is longer than a run of TestStatistics, so that daemons run only on request.
 const statsPassInterval = 1000 * time.Hour
 
-// Statistics runs one daemon after another on a known amount of work, and compares its log,
+// TestStatistics runs one daemon after another on a known amount of work, and compares its log,
 // statsd and Prometheus metrics and recon data with the changes on disk.
-func Statistics(ctx context.Context, w *engine.World) (*engine.Report, error) {
+func TestStatistics(t *testing.T) {
+	for seed := range numSeeds(4, 24) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { engine.RunTest(t, seed, runStatistics) })
+	}
+}
+
+func runStatistics(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	f := &statsRun{world: w, names: map[string]swift.Path{}, nodeDown: map[string]bool{}, containerDown: map[string]bool{}, rng: w.Stream("figures"), report: &engine.Report{Faults: map[string]int{}, Marks: map[string]int{}}}
 	var disks disk.Config
 	if f.rng.IntN(2) == 0 {
@@ -38,6 +46,7 @@ func Statistics(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		Nodes: 4, Clients: 1, PartPower: 3, UpdaterInterval: statsPassInterval,
 		Repair: cluster.Repair{Interval: statsPassInterval, ReclaimAge: harness.HealReclaimAge},
 		Disks:  f.wrapUnlistable,
+		Logged: f.noteExpirerEnd,
 		Tune: func(l *layout.Cluster) {
 			harness.Tune(l)
 			harness.SetReclaimAge(l, harness.HealReclaimAge)
@@ -57,7 +66,7 @@ func Statistics(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	})
 }
 
-// statsRun is the state of Statistics.
+// statsRun is the state of one run of TestStatistics.
 type statsRun struct {
 	world         *engine.World
 	c             *cluster.Cluster
@@ -68,8 +77,16 @@ type statsRun struct {
 	nodeDown      map[string]bool       // nodes on which no server runs
 	containerDown map[string]bool       // nodes whose container server is down
 	unlistable    unlistableDir
+	expirerEnd    time.Time     // when the object-expirer last finished a pass over its queue
 	step          string        // name of the current step
 	last          *diskSnapshot // the latest snapshot of the disks, or nil after a change
+}
+
+// noteExpirerEnd receives every log line. Only the first node runs the object-expirer.
+func (f *statsRun) noteExpirerEnd(_ string, kind daemon.Kind, _ slog.Level, message string) {
+	if f.c != nil && kind == daemon.ObjectExpirer && strings.HasPrefix(message, "Pass completed in") {
+		f.expirerEnd = f.c.Host(0).Clock.Now()
+	}
 }
 
 func (f *statsRun) run(ctx context.Context) error {
@@ -88,13 +105,10 @@ func (f *statsRun) run(ctx context.Context) error {
 		{"there is nothing to do", f.stepIdle}, {"container servers were away", f.stepMissedUpdates}, {"something has rotted", f.stepCorruption},
 		{"a directory cannot be read", f.auditUnreadableDir}, {"a node was away", f.stepNodeDown}, {"things are over", f.stepDeletions},
 	}
-	const most = 3 // the steps are slow
-	f.rng.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
-	for _, s := range steps[:most] {
-		f.rng = f.world.Stream("figures " + s.name)
-		if f.step = s.name; !f.world.Part(s.name) {
-			continue
-		}
+	// The steps are slow, so two consecutive seeds share them.
+	rand.New(rand.NewPCG(f.world.Seed/2, 0)).Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
+	for _, s := range slices.Collect(slices.Chunk(steps, (len(steps)+1)/2))[f.world.Seed%2] {
+		f.rng, f.step = f.world.Stream("figures "+s.name), s.name
 		if err := s.do(ctx); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
@@ -145,7 +159,7 @@ func (f *statsRun) fill(ctx context.Context) error {
 
 // stepIdle runs one pass of every daemon on a random node.
 func (f *statsRun) stepIdle(ctx context.Context) error {
-	return f.passes(ctx, "quiet", backgroundDaemons()...)
+	return f.passes(ctx, backgroundDaemons()...)
 }
 
 // backgroundDaemons returns all daemons that are not servers.
@@ -154,7 +168,7 @@ func backgroundDaemons() (kinds []daemon.Kind) {
 }
 
 // passes runs one pass of each daemon on a random node that is up.
-func (f *statsRun) passes(ctx context.Context, step string, kinds ...daemon.Kind) error {
+func (f *statsRun) passes(ctx context.Context, kinds ...daemon.Kind) error {
 	for _, k := range kinds {
 		node := f.rng.IntN(len(f.c.Nodes()))
 		for f.nodeDown[f.c.Nodes()[node].Name] {
@@ -162,9 +176,6 @@ func (f *statsRun) passes(ctx context.Context, step string, kinds ...daemon.Kind
 		}
 		if k == daemon.ContainerReconciler || k == daemon.ObjectExpirer {
 			node = 0 // only the first node runs these
-		}
-		if !f.world.Part(fmt.Sprintf("%s: %s on node%d", step, k, node+1)) {
-			continue
 		}
 		if err := f.pass(ctx, node, k); err != nil {
 			return err
@@ -218,7 +229,7 @@ func (f *statsRun) stepMissedUpdates(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := f.passOnAllNodes(ctx, "unheard", daemon.ObjectUpdater); err != nil {
+	if err := f.passOnAllNodes(ctx, daemon.ObjectUpdater); err != nil {
 		return err
 	}
 	for _, back := range undo {
@@ -227,13 +238,13 @@ func (f *statsRun) stepMissedUpdates(ctx context.Context) error {
 		}
 	}
 	clear(f.containerDown)
-	return f.passOnAllNodes(ctx, "heard", daemon.ObjectUpdater)
+	return f.passOnAllNodes(ctx, daemon.ObjectUpdater)
 }
 
 // passOnAllNodes runs one pass of a daemon on each node that is up.
-func (f *statsRun) passOnAllNodes(ctx context.Context, step string, kind daemon.Kind) error {
+func (f *statsRun) passOnAllNodes(ctx context.Context, kind daemon.Kind) error {
 	for i, n := range f.c.Nodes() {
-		if f.nodeDown[n.Name] || !f.world.Part(fmt.Sprintf("%s: %s on node%d", step, kind, i+1)) {
+		if f.nodeDown[n.Name] {
 			continue
 		}
 		if err := f.pass(ctx, i, kind); err != nil {
@@ -256,9 +267,6 @@ func (f *statsRun) stepCorruption(ctx context.Context) error {
 		{"containers", ".db", harness.TruncateHalf, daemon.ContainerAuditor},
 		{"objects", ".data", harness.TruncateLastByte, daemon.ObjectAuditor},
 	} {
-		if !f.world.Part("rot in " + rot.dir) {
-			continue
-		}
 		var files []string
 		err := harness.WalkFiles(f.c.Inspect(node), "/srv/node/d1/"+rot.dir, func(name string) error {
 			if strings.HasSuffix(name, rot.end) {
@@ -280,7 +288,7 @@ func (f *statsRun) stepCorruption(ctx context.Context) error {
 			return err
 		}
 	}
-	return f.passes(ctx, "damaged", daemon.AccountReplicator, daemon.ContainerReplicator, daemon.ObjectReplicator)
+	return f.passes(ctx, daemon.AccountReplicator, daemon.ContainerReplicator, daemon.ObjectReplicator)
 }
 
 // stepNodeDown kills a node, so that writes go to handoffs, and restarts it.
@@ -300,7 +308,7 @@ func (f *statsRun) stepNodeDown(ctx context.Context) error {
 		return err
 	}
 	replicators := []daemon.Kind{daemon.AccountReplicator, daemon.ContainerReplicator, daemon.ObjectReplicator}
-	if err := f.passes(ctx, "away", replicators...); err != nil {
+	if err := f.passes(ctx, replicators...); err != nil {
 		return err
 	}
 	clear(f.nodeDown)
@@ -308,7 +316,7 @@ func (f *statsRun) stepNodeDown(ctx context.Context) error {
 		return err
 	}
 	for _, k := range replicators {
-		if err := f.passOnAllNodes(ctx, "back", k); err != nil {
+		if err := f.passOnAllNodes(ctx, k); err != nil {
 			return err
 		}
 	}
@@ -343,7 +351,7 @@ func (f *statsRun) stepDeletions(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := f.passOnAllNodes(ctx, "new", daemon.ContainerUpdater); err != nil {
+	if err := f.passOnAllNodes(ctx, daemon.ContainerUpdater); err != nil {
 		return err
 	}
 	if _, err := admin.Expect(ctx, http.StatusNoContent, "DELETE", "", "", nil); err != nil {
@@ -351,8 +359,8 @@ func (f *statsRun) stepDeletions(ctx context.Context) error {
 	}
 	time.Sleep(life)
 	f.last = nil
-	if err := f.passes(ctx, "over", daemon.ObjectExpirer); err != nil {
+	if err := f.passes(ctx, daemon.ObjectExpirer); err != nil {
 		return err
 	}
-	return f.passOnAllNodes(ctx, "over", daemon.AccountReaper)
+	return f.passOnAllNodes(ctx, daemon.AccountReaper)
 }

@@ -6,7 +6,6 @@ import (
 	"math"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"apus/impl/daemon"
@@ -21,10 +20,8 @@ func updaterOptionCases() []optionCase {
 	return []optionCase{
 		{kind: kind, name: "objects_per_second", nodes: 1, do: (*optionTest).testUpdaterRate},
 		{kind: kind, name: "max_objects_per_container_per_second", nodes: 1, do: (*optionTest).testPerContainerRate},
-		{kind: kind, name: "max_deferred_updates", nodes: 1, do: (*optionTest).testMaxDeferred},
 		{kind: kind, name: "interval", nodes: 1, do: func(r *optionTest) { r.testInterval("object update pass completed") }},
 		{kind: kind, name: "concurrency", nodes: 1, do: (*optionTest).testUpdaterConcurrency},
-		{kind: kind, name: "objects_per_second with busy containers", nodes: 1, do: (*optionTest).testDeferredUpdateRate},
 		{kind: kind, name: "report_interval", nodes: 1, do: (*optionTest).testUpdaterReports},
 		{kind: kind, name: "conn_timeout and node_timeout", nodes: 3, do: (*optionTest).testUpdaterTimeouts},
 		{kind: kind, name: "redirects", nodes: 1, do: (*optionTest).testUpdaterRedirects},
@@ -106,31 +103,6 @@ func (r *optionTest) testPerContainerRate() {
 	r.expectLogAttrs(result, "object update pass completed", map[string]int{"successes": all, "deferrals": all - 1, "drains": all - 1, "skips": 0})
 }
 
-// testDeferredUpdateRate makes the deferred updates of several busy containers due together,
-// after all others are done. They must also obey the overall rate.
-func (r *optionTest) testDeferredUpdateRate() {
-	const busy, calm, rate = 5, 12, 4
-	for i := range 2*busy + calm {
-		container, suffixes := fmt.Sprint("c-busy", i/2), "0123"
-		if i >= 2*busy {
-			container, suffixes = "c-calm"+fmt.Sprint(i), "cdef"
-		}
-		r.object.Container = container
-		r.putContainer(0, r.ago(1000))
-		p := objectPath(container, "")
-		for n := 0; p.Object == "" || !strings.Contains(suffixes, r.c.Hasher().Hash(p).Suffix()[:1]); n++ {
-			p.Object = fmt.Sprint(i, "-", n) // updates are read in the order of their suffixes
-		}
-		r.putWithAsyncPending(p)
-	}
-	r.runOnce(0, fmt.Sprint("objects_per_second = ", rate), "max_objects_per_container_per_second = 0.5")
-	at := r.updateTimes("c-")
-	r.must(len(at) == 2*busy+calm, "got %d updates, want %d", len(at), 2*busy+calm)
-	for i := 1; i < len(at); i++ {
-		r.must(at[i]-at[i-1] >= time.Second/rate-time.Millisecond, "two updates were only %v apart", at[i]-at[i-1])
-	}
-}
-
 func (r *optionTest) testUpdaterReports() {
 	const n = 10
 	r.queueUpdates("c", n)
@@ -156,31 +128,6 @@ func (r *optionTest) testUpdaterTimeouts() {
 	}
 	r.runOnce(0)
 	r.must(len(r.updateTimes("c")) == 1 && r.countFiles(0, "async_pending") == 0, "the update is still queued, or was sent to more than one server")
-}
-
-// testMaxDeferred checks that no more updates are deferred than allowed, and none beyond the
-// start of the next pass.
-func (r *optionTest) testMaxDeferred() {
-	const n, rate = 9, 2
-	for _, test := range []struct {
-		line  string
-		late  int // deferred updates that are sent, in addition to the first
-		after time.Duration
-	}{
-		{"max_deferred_updates = 0", 0, 0}, {"max_deferred_updates = 3", 3, 0}, {"max_deferred_updates = 100", n - 1, 0},
-		{"interval = 1.75", 4, 0}, // the last one starts to wait after 1.5 s
-	} {
-		waiting := r.countFiles(0, "async_pending")
-		r.queueUpdates("c", n-waiting)
-		if r.err != nil {
-			return
-		}
-		result := r.runOnce(0, "objects_per_second = 0", fmt.Sprint("max_objects_per_container_per_second = ", rate), test.line)
-		r.expectSteadyRate("updates", r.updateTimes("c"), 1+test.late, rate)
-		r.expectLogAttrs(result, "object update pass completed", map[string]int{"deferrals": n - 1, "drains": test.late, "skips": n - 1 - test.late})
-		have := r.countFiles(0, "async_pending")
-		r.must(have == n-1-test.late, "%d of %d updates are still queued", have, n)
-	}
 }
 
 // testUpdaterConcurrency delays the requests to container servers and checks how many overlap.

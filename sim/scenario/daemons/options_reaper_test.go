@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/rare"
 	"apus/impl/swift"
 	"apus/sim/scenario/harness"
 )
@@ -106,6 +107,7 @@ func (r *optionTest) testReaperConcurrency() {
 // testReaperMajority kills nodes of the account. A reaper must not act on its own replica
 // alone.
 func (r *optionTest) testReaperMajority() {
+	defer r.expectMark(rare.AccountAlone.Hits, "account-alone")()
 	r.putDeletedAccount("AUTH_closed", r.ago(100))
 	for down := 2; down >= 0; down-- {
 		var up []func()

@@ -6,7 +6,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"apus/impl/daemon"
 	"apus/impl/tools/layout"
@@ -33,23 +36,27 @@ type optionCase struct {
 	lines map[daemon.Kind][]string // options for other sections of the configuration
 }
 
-// DaemonOptions tests the options of the background daemons, such as rates, ages, delays and modes,
+// TestOptions tests the options of the background daemons, such as rates, ages, delays and modes,
 // each in its own small cluster. It checks the daemon's requests and their timing, the disks
 // and the log. The daemon must honor each option to the second, on both sides of the
 // threshold.
-func DaemonOptions(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	report := &engine.Report{Marks: map[string]int{}}
-	cases := slices.Concat(auditorOptionCases(), updaterOptionCases(), replicatorOptionCases(), expirerOptionCases(), reaperOptionCases())
-	for _, c := range cases {
-		if !w.Part(c.title()) {
-			continue
-		}
-		if err := c.run(ctx, w, report); err != nil {
-			return nil, fmt.Errorf("%s: %w", c.title(), err)
-		}
-		report.Marks["obeyed: "+c.title()]++
+func TestOptions(t *testing.T) {
+	for _, c := range slices.Concat(auditorOptionCases(), updaterOptionCases(), replicatorOptionCases(), expirerOptionCases(), reaperOptionCases()) {
+		t.Run(c.title(), func(t *testing.T) {
+			for seed := range numSeeds(1, 5) {
+				report := engine.RunTest(t, seed, c.run)
+				require.Positive(t, report.Checks)
+			}
+		})
 	}
-	return report, nil
+}
+
+// numSeeds returns how many seeds a test runs, with and without -short.
+func numSeeds(short, long uint64) uint64 {
+	if testing.Short() {
+		return short
+	}
+	return long
 }
 
 func (c *optionCase) title() string { return fmt.Sprintf("%s: %s", c.kind, c.name) }
@@ -82,8 +89,8 @@ type timedLogLine struct {
 }
 
 // run runs a case in a new cluster.
-func (tc *optionCase) run(ctx context.Context, w *engine.World, report *engine.Report) error {
-	r := &optionTest{tc: tc, report: report}
+func (tc *optionCase) run(ctx context.Context, w *engine.World) (*engine.Report, error) {
+	r := &optionTest{tc: tc, report: &engine.Report{}}
 	cfg := cluster.Config{
 		Nodes: tc.nodes, Replicas: min(tc.nodes, 3), Clients: 1, PartPower: 3, UpdaterInterval: optionsPassInterval, Nets: r.wrapNet, Logged: r.recordLog,
 		Repair: cluster.Repair{
@@ -96,7 +103,7 @@ func (tc *optionCase) run(ctx context.Context, w *engine.World, report *engine.R
 			harness.SetReclaimAge(l, serverReclaimAge)
 		},
 	}
-	_, err := harness.RunCluster(ctx, w, cfg, report, func(c *cluster.Cluster) error {
+	return harness.RunCluster(ctx, w, cfg, r.report, func(c *cluster.Cluster) error {
 		if err := c.StopRepair(); err != nil {
 			return err
 		}
@@ -104,7 +111,6 @@ func (tc *optionCase) run(ctx context.Context, w *engine.World, report *engine.R
 		tc.do(r)
 		return r.err
 	})
-	return err
 }
 
 // must records a violation unless ok is true, and returns ok.
@@ -115,6 +121,12 @@ func (r *optionTest) must(ok bool, format string, args ...any) bool {
 		})
 	}
 	return ok
+}
+
+// expectMark returns a function that checks that a coverage mark has been hit in the meantime.
+func (r *optionTest) expectMark(hits func() int64, name string) func() {
+	before := hits()
+	return func() { r.must(hits() > before, "the coverage mark %s was not hit", name) }
 }
 
 // expectRate checks that processing a number of items took as long as the rate implies. The

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/rare"
 	"apus/impl/ring"
 	"apus/impl/swift"
 	"apus/sim/scenario/harness"
@@ -211,6 +212,7 @@ const logRingChanged = "Ring change detected. Aborting current replication pass.
 // testRingCheckInterval changes the ring during a slow pass. The pass must abort if the ring
 // is checked in time. It must log its progress periodically and once more at the end.
 func (r *optionTest) testRingCheckInterval() {
+	defer r.expectMark(rare.RingChanged.Hits, "ring-changed")()
 	r.expectErrors = true
 	for value, ends := range map[string]int{"5": 1, "5000": 0} {
 		r.putInEachPartition("of " + value + " ")

@@ -49,6 +49,10 @@ func (f *statsRun) pass(ctx context.Context, node int, kind daemon.Kind) error {
 		return fmt.Errorf("%s on %s: %w", kind, w.node, err)
 	}
 	w.reported, w.begun, w.ended = collectStats(p), p.Begun, p.Ended
+	if kind == daemon.ObjectExpirer { // its collectors run beside the pass that it reports, and can outlast it
+		p.Last = f.expirerEnd.Sub(p.Begun)
+		p.Took = p.Last
+	}
 	w.took = span{p.Last.Seconds() - durationTolerance, p.Took.Seconds() + durationTolerance}
 	if !w.once { // it started at some point in the first second
 		w.took.least = max(p.Last-p.First, p.Last-time.Second).Seconds() - durationTolerance
