@@ -95,7 +95,10 @@ func (a *authorizer) authorizeExisting(op operation) (err error) {
 	v := a.decide(a.effects, func(unallowed string) error { return a.checkACLs(op, unallowed) })
 	if !v.Allowed() {
 		return c.refusal(v)
-	} else if c.trusted = c.trusted || v.Outcome == access.ByPolicy || c.isIAM(); v.Outcome == access.ByPolicy && isRead(c.client.Method) && c.key != "" {
+	}
+	byPolicy := v.Outcome == access.ByPolicy
+	c.trusted = c.trusted || byPolicy || c.isIAM()
+	if byPolicy && c.readsKey() {
 		a.checkRead = a.deferReadGrant(c.object())
 	}
 	if c.header.Get(copySource) != "" && c.client.Method == http.MethodPut && op.action == "PutObject" {

@@ -70,7 +70,9 @@ func (a *authorizer) inScope(req *web.Request) bool {
 		prefix := req.Query().Get("prefix")
 		return (target.hasSegments(path.Container, prefix) || a.copySource.hasSegments(path.Container, prefix)) && !a.mayFollowForeignLink()
 	}
-	if _, inParts := partsBucket(path.Container); inParts && path.IsObject() && !isPart(path) && req.Source != source && a.mayFollowForeignLink() {
+	_, inParts := partsBucket(path.Container)
+	swiftSegment := inParts && path.IsObject() && !isPart(path)
+	if swiftSegment && req.Source != source && a.mayFollowForeignLink() {
 		return false // the segments of Swift clients have no upload ID, which would tell their key
 	}
 	return target.contains(path) || a.copySource.contains(path)
@@ -149,11 +151,15 @@ func (a *authorizer) decideDeclared(ctx context.Context, req *web.Request) *web.
 	return c.gate.CheckEffects(ctx, req, access.Attempt{Sender: c.identity(), Effects: others, Signature: c.signatureValue}, web.Allow)
 }
 
+// readsKey reports whether the client's request is a GET or HEAD of a key.
+func (c *call) readsKey() bool { return isRead(c.client.Method) && c.key != "" }
+
 // decideOutOfScope has the gate decide about a sub-request, given the decision of the ACLs.
 func (a *authorizer) decideOutOfScope(ctx context.Context, req *web.Request, authorize web.Authorizer) *web.Response {
 	c := a.call
 	effects := req.Effects()
-	if req.Source == symlinkSource && isRead(c.client.Method) && c.key != "" && !c.readsTags && !effects[0].On.Part {
+	followsLink := req.Source == symlinkSource && c.readsKey()
+	if followsLink && !c.readsTags && !effects[0].On.Part {
 		target := effects[0].On // the operation reveals the target's tags, ACL or lock instead of the link's
 		effects = nil
 		for _, e := range a.effects {
@@ -213,7 +219,8 @@ func (a *authorizer) grantsReach(req *web.Request, path swift.Path) bool {
 // that the staticweb filter serves.
 func (a *authorizer) policyAllowsRead(path swift.Path) bool {
 	on := effect.TargetOf(path)
-	if a.call.readsTags || on.Key == "" || on.Part || on.Bucket != a.call.bucket && on.Bucket != a.copySource.bucket {
+	isKey, inScope := on.Key != "" && !on.Part, on.Bucket == a.call.bucket || on.Bucket == a.copySource.bucket
+	if a.call.readsTags || !isKey || !inScope {
 		return false
 	}
 	return a.policiesAllow("GetObject", resourceRef{bucket: on.Bucket, key: on.Key}) // only a key's link leads to a version
