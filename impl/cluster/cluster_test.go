@@ -19,7 +19,7 @@ import (
 var now = time.Unix(1_800_000_000, 0)
 
 func applicant(i int, disks ...string) Applicant {
-	a := Applicant{Node: Node{Name: fmt.Sprint("s", i), IP: fmt.Sprint("10.0.0.", i), ID: uint64(i), Key: keyOf(i), Region: -1, Zone: -1}}
+	a := Applicant{Node: Node{Name: fmt.Sprint("s", i), IP: fmt.Sprint("10.0.0.", i), ID: uint64(i), Key: keyOf(i), AgentKey: keyOf(100 + i), Region: -1, Zone: -1}}
 	for _, d := range disks {
 		a.Volumes = append(a.Volumes, Volume{Path: d, Size: 100 << 30})
 	}
@@ -97,7 +97,7 @@ func TestFailedIsFinal(t *testing.T) {
 }
 
 func TestLockOut(t *testing.T) {
-	s := threeMachines(t)
+	s := &Document{Spec: *threeMachines(t)}
 	token, err := s.Invite(&s.Nodes[0], now.Add(time.Hour))
 	require.NoError(t, err)
 	s.LockOut(&s.Nodes[1])
@@ -224,7 +224,7 @@ func TestNewPolicyIsOfferedLater(t *testing.T) {
 }
 
 func TestTokens(t *testing.T) {
-	s := threeMachines(t)
+	s := &Document{Spec: *threeMachines(t)}
 	token, err := s.Invite(&s.Nodes[0], now.Add(time.Hour))
 	require.NoError(t, err)
 	parsed, err := ParseToken(token.String() + "\n")
@@ -275,7 +275,7 @@ func TestStoredDocument(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, r.Devices(), 8)
 
-	_, err = Decode([]byte(strings.Replace(string(text), `"format":1`, `"format":2`, 1)))
+	_, err = Decode([]byte(strings.Replace(string(text), `"format":1`, `"format":3`, 1)))
 	require.ErrorContains(t, err, "upgrade apus")
 	_, err = Decode(text[:len(text)/2])
 	require.ErrorContains(t, err, "damaged")

@@ -8,6 +8,8 @@
 //	cluster/consensus  the compare-and-swap, on etcd's raft
 //	cluster/agent      the process on each node that installs the document, and runs the reconciler on the leader
 //
+// A document belongs to one [Lineage], and reaches an agent only through the consensus, or when that agent joins.
+//
 // The result is ordinary Swift rings and configuration. The servers never contact an agent, so data is served
 // whether or not the agents run or have a quorum.
 package cluster

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -15,13 +17,15 @@ import (
 )
 
 // Format is the format of the documents that this release writes. An agent would drop the fields that it does not know,
-// so it refuses a later one.
-const Format = 1
+// so it refuses a later one. A cluster keeps format 1 until all its agents can read format 2; see [Document.Upgrade].
+const Format = 2
 
 // Document is the state of a managed cluster.
 type Document struct {
-	Format  int    `json:"format"`
-	Version uint64 `json:"version"`
+	Format int `json:"format"`
+	Lineage
+	Version uint64   `json:"version"`
+	Keys    KeyStage `json:"keys,omitempty"`
 	Spec    `json:"spec"`
 	// Builders holds the rings that have been built, by name.
 	Builders map[string]Builder `json:"builders"`
@@ -63,9 +67,10 @@ type Node struct {
 	Region int    `json:"region"`
 	Zone   int    `json:"zone"`
 	// ID identifies its agent. It is 0 before a machine of an adopted cluster has joined, and after a machine has been locked out.
-	// Key is the fingerprint with which it may connect to the others, if any.
-	ID  uint64 `json:"id"`
-	Key string `json:"key"`
+	// Key is the fingerprint with which its servers may connect to the others, if any, and AgentKey that of its agent.
+	ID       uint64 `json:"id"`
+	Key      string `json:"key"`
+	AgentKey string `json:"agent_key,omitempty"`
 	// Root is the directory that contains the disks. Directories means that they need not be mount points.
 	Root        string `json:"root"`
 	Directories bool   `json:"directories"`
@@ -116,9 +121,20 @@ func (r Ring) Server() (kind health.Kind, policy int) {
 // Builder is a ring as it is.
 type Builder struct {
 	// File is the content of a builder file.
-	File []byte `json:"file"`
+	File []byte `json:"file,omitempty"`
+	// Hash stands for File in an encoded document. It counts only while File is nil, which it is in no document of an agent or a client.
+	Hash string `json:"hash,omitempty"`
 	// Converging means that the last step has changed the ring, so that its data may be moving and another step may improve it.
 	Converging bool `json:"converging"`
+}
+
+// Sum returns the hash by which the builder file is stored.
+func (b Builder) Sum() string {
+	if b.File == nil {
+		return b.Hash
+	}
+	sum := sha256.Sum256(b.File)
+	return hex.EncodeToString(sum[:])
 }
 
 // Open parses the builder file.
@@ -173,9 +189,26 @@ func (d *Document) Built() bool {
 	return !slices.ContainsFunc(d.Rings, func(r Ring) bool { return d.Builders[r.Name].File == nil })
 }
 
-// Encode returns the document in JSON.
+// Encode returns the document in JSON. From format 2, that has the hashes of the builder files instead of their content.
 func (d *Document) Encode() []byte {
-	text, err := json.Marshal(d)
+	short := *d
+	if d.Format > 1 {
+		short.Builders = maps.Clone(d.Builders)
+		for name, b := range short.Builders {
+			b.File, b.Hash = nil, b.Sum()
+			short.Builders[name] = b
+		}
+	}
+	return short.EncodeWhole()
+}
+
+// EncodeWhole is like Encode, but includes the builder files.
+func (d *Document) EncodeWhole() []byte {
+	whole := *d
+	if d.Format == 1 {
+		whole.Lineage = Lineage{}
+	}
+	text, err := json.Marshal(&whole)
 	if err != nil {
 		panic(err) // Validate has excluded the only values that fail
 	}
@@ -192,7 +225,28 @@ func Decode(text []byte) (*Document, error) {
 	case err != nil:
 		return nil, fmt.Errorf("the cluster's document is damaged: %w", err)
 	}
+	if d.Format == 1 {
+		ca, err := d.Authority()
+		if err != nil {
+			return nil, err
+		}
+		d.Lineage = Lineage{ca.clusterID(), firstEpoch}
+	}
 	return &d, d.Validate()
+}
+
+// BuilderHashes returns the hashes of the builder files that an encoded document needs, sorted.
+func BuilderHashes(text []byte) (hashes []string) {
+	var d struct {
+		Builders map[string]struct{ Hash string }
+	}
+	_ = json.Unmarshal(text, &d) // Decode reports it
+	for _, b := range d.Builders {
+		if keyPattern.MatchString(b.Hash) {
+			hashes = append(hashes, b.Hash)
+		}
+	}
+	return slices.Sorted(slices.Values(hashes))
 }
 
 // Clone returns a copy that shares nothing with s.

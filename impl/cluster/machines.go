@@ -77,7 +77,7 @@ func (s *Spec) rejoin(n *Node, a Applicant) error {
 	case a.Node.Zone >= 0 && a.Node.Zone != n.Zone, a.Node.Region >= 0 && a.Node.Region != n.Region:
 		return fmt.Errorf("%s is in region %d and zone %d; join without --region and --zone", n.Name, n.Region, n.Zone)
 	}
-	n.Name, n.ID, n.Key, n.OwnConfig = a.Node.Name, a.Node.ID, a.Node.Key, a.Node.OwnConfig
+	n.Name, n.ID, n.Key, n.AgentKey, n.OwnConfig = a.Node.Name, a.Node.ID, a.Node.Key, a.Node.AgentKey, a.Node.OwnConfig
 	if adopted {
 		n.Root, n.Directories = a.Node.Root, a.Node.Directories
 	}
@@ -208,10 +208,10 @@ func (sel Selection) SetState(to State) error {
 		return nil
 	}
 	if n.State = to; to == Failed {
-		n.ID, n.Key = 0, ""
+		n.ID, n.Key, n.AgentKey = 0, "", ""
 	}
 	return nil
 }
 
 // LockOut makes the other machines refuse a machine, and the tokens that it may know. Its disks stay in the rings, and it can join again.
-func (s *Spec) LockOut(n *Node) { n.ID, n.Key, s.Invitations = 0, "", nil }
+func (s *Spec) LockOut(n *Node) { n.ID, n.Key, n.AgentKey, s.Invitations = 0, "", "", nil }

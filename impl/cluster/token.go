@@ -45,15 +45,15 @@ func Pin(ca []byte, key string) (pin [pinSize]byte) {
 }
 
 // Invite returns a new token with which machines can join through a node.
-func (s *Spec) Invite(through *Node, expires time.Time) (Token, error) {
-	ca, err := s.Authority()
+func (d *Document) Invite(through *Node, expires time.Time) (Token, error) {
+	ca, err := d.Authority()
 	if err != nil {
 		return Token{}, err
 	}
-	t := Token{Host: through.IP, Pin: Pin(ca.pair.Leaf.Raw, through.Key)}
+	t := Token{Host: through.IP, Pin: Pin(ca.pair.Leaf.Raw, d.PresentedKey(through))}
 	_, _ = rand.Read(t.Secret[:]) // it never fails
 	hash := sha256.Sum256(t.Secret[:])
-	s.Invitations = append(s.Invitations[max(len(s.Invitations)+1-maxInvitations, 0):], Invitation{hash[:], expires.UTC()})
+	d.Invitations = append(d.Invitations[max(len(d.Invitations)+1-maxInvitations, 0):], Invitation{hash[:], expires.UTC()})
 	return t, nil
 }
 

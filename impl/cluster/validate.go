@@ -52,12 +52,31 @@ func (d *Document) Validate() error {
 	if d.Format < 1 || len(d.History) == 0 || d.History[0].Version != d.Version {
 		return errors.New("the document lacks its format or its last change")
 	}
-	for name := range d.Builders {
-		if !slices.ContainsFunc(d.Rings, func(r Ring) bool { return r.Name == name }) {
+	if err := d.validateIdentities(); err != nil {
+		return err
+	}
+	for name, b := range d.Builders {
+		if b.File == nil && !keyPattern.MatchString(b.Hash) {
+			return fmt.Errorf("the builder %q has neither a file nor a hash", name)
+		} else if !slices.ContainsFunc(d.Rings, func(r Ring) bool { return r.Name == name }) {
 			return fmt.Errorf("the builder %q belongs to no ring", name)
 		}
 	}
 	return d.Spec.Validate()
+}
+
+func (d *Document) validateIdentities() error {
+	if d.Format == 1 {
+		return nil
+	} else if d.Cluster == "" || d.Epoch < firstEpoch {
+		return errors.New("the document lacks its cluster ID or its epoch")
+	}
+	for _, n := range d.Nodes {
+		if hasOwnKey := keyPattern.MatchString(n.AgentKey) && n.AgentKey != n.Key; n.ID != 0 && !hasOwnKey {
+			return fmt.Errorf("the agent of %s has no key of its own", n.Name)
+		}
+	}
+	return nil
 }
 
 // Validate returns an error if the spec contradicts itself or exceeds a limit.

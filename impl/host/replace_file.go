@@ -16,6 +16,11 @@ func ReplaceSecret(fs FS, name string, content []byte) error {
 	return replace(fs, name, content, 0o640)
 }
 
+// ReplacePrivate is like ReplaceFile, but only the owner can read the file.
+func ReplacePrivate(fs FS, name string, content []byte) error {
+	return replace(fs, name, content, 0o600)
+}
+
 func replace(fs FS, name string, content []byte, perm iofs.FileMode) error {
 	dir := path.Dir(name)
 	tmp := path.Join(dir, "."+path.Base(name)+"."+rand.Text())

@@ -4,7 +4,7 @@ package mutant
 func managedBugs() []Mutant {
 	return []Mutant{
 		foundBy("managed", "managed-swap-not-compared", "of two concurrent changes of one version, the second overwrites the first on nodes that restart or catch up", "managed/agreement",
-			Edit{"impl/cluster/consensus/consensus.go", "v.Version == n.value.Version+1 {", "v.Version >= n.value.Version {"}),
+			Edit{"impl/cluster/consensus/value.go", "case p.Version != v.Version+1:", "case p.Version < v.Version:"}),
 		foundBy("managed", "managed-rebalances-twice", "a step rebalances twice, and moves two replicas of a partition", "managed/two replicas",
 			Edit{"impl/cluster/reconcile/step.go", "\t_, failed := b.Rebalance(", "\tif !rebuilds {\n\t\t_, _ = b.Rebalance(builder.SeedNumber(0))\n\t\tb.PretendMinPartHoursPassed()\n\t}\n\t_, failed := b.Rebalance("},
 			Edit{"impl/cluster/reconcile/step.go", "moved += n; n > 1 {", "moved += n; n < 0 {"}),

@@ -61,7 +61,7 @@ func (c *conn) checkPeer() error {
 		key = new(Fingerprint(c.ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo))
 		c.peer.Store(key)
 	}
-	err := c.id.files.Get().admit(*key)
+	err := c.id.admit(*key)
 	if err != nil {
 		_ = c.Close() // Read may drop bytes now, so the stream must not resume if the key returns
 	}

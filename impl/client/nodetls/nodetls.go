@@ -18,6 +18,7 @@ import (
 	"net"
 	"path"
 	"strings"
+	"time"
 
 	"apus/impl/client/tlsconfig"
 	"apus/impl/config"
@@ -33,7 +34,8 @@ func Fingerprint(key []byte) string {
 // Identity is the certificate of a node, and the peers that it accepts. It is safe for concurrent use.
 type Identity struct {
 	host           *host.Host
-	files          *tlsconfig.Reloader[credentials]
+	own            func() *tls.Certificate
+	admit          func(key string) error
 	client, server *tls.Config
 }
 
@@ -52,20 +54,40 @@ func Load(h *host.Host, cfg config.NodeTLS) (*Identity, error) {
 	if err != nil {
 		return nil, fmt.Errorf("[%s] in swift.conf: %w", config.NodeTLSSection, err)
 	}
-	id := &Identity{host: h, files: files}
+	own := func() *tls.Certificate { return files.Get().own }
+	admit := func(key string) error { return files.Get().admit(key) }
+	return newIdentity(h, own, admit, func(s tls.ConnectionState) error { return files.Get().verify(s, h.Clock.Now()) }), nil
+}
+
+// Pinned returns an identity that needs no files. It accepts a peer by the Fingerprint of its key alone, whatever
+// the issuer and the dates of its certificate. Both functions are called often, and concurrently.
+func Pinned(h *host.Host, own func() *tls.Certificate, isMember func(key string) bool) *Identity {
+	admit := func(key string) error {
+		if !isMember(key) {
+			return ErrNotMember
+		}
+		return nil
+	}
+	return newIdentity(h, own, admit, func(s tls.ConnectionState) error {
+		return admit(Fingerprint(s.PeerCertificates[0].RawSubjectPublicKeyInfo))
+	})
+}
+
+func newIdentity(h *host.Host, own func() *tls.Certificate, admit func(string) error, verify func(tls.ConnectionState) error) *Identity {
+	id := &Identity{host: h, own: own, admit: admit}
 	id.client = &tls.Config{
-		MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, VerifyConnection: id.verify, // verify replaces the check of the host name
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return files.Get().own, nil },
+		MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, VerifyConnection: verify, // verify replaces the check of the host name
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return own(), nil },
 		// The peers are near, so small records would only cost system calls.
 		DynamicRecordSizingDisabled: true,
 	}
 	id.server = &tls.Config{
-		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert, VerifyConnection: id.verify, DynamicRecordSizingDisabled: true,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return files.Get().own, nil },
+		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert, VerifyConnection: verify, DynamicRecordSizingDisabled: true,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return own(), nil },
 		// A client would take a ticket on an idle connection for a response.
 		SessionTicketsDisabled: true,
 	}
-	return id, nil
+	return id
 }
 
 func read(fsys host.FS, cfg config.NodeTLS) (*credentials, error) {
@@ -128,10 +150,10 @@ func (c *credentials) admit(key string) error {
 	return nil
 }
 
-func (id *Identity) verify(s tls.ConnectionState) error {
-	c, peer := id.files.Get(), s.PeerCertificates[0] // both ends require one
+func (c *credentials) verify(s tls.ConnectionState, now time.Time) error {
+	peer := s.PeerCertificates[0] // both ends require one
 	opts := x509.VerifyOptions{
-		Roots: c.roots, Intermediates: x509.NewCertPool(), CurrentTime: id.host.Clock.Now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+		Roots: c.roots, Intermediates: x509.NewCertPool(), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	}
 	for _, cert := range s.PeerCertificates[1:] {
 		opts.Intermediates.AddCert(cert)
@@ -143,7 +165,7 @@ func (id *Identity) verify(s tls.ConnectionState) error {
 }
 
 // Certificate returns the node's own certificate.
-func (id *Identity) Certificate() *tls.Certificate { return id.files.Get().own }
+func (id *Identity) Certificate() *tls.Certificate { return id.own() }
 
 // Attach makes h connect to storage servers as the configuration says. It returns nil if TLS is off.
 func Attach(h *host.Host, cfg config.NodeTLS) (id *Identity, err error) {

@@ -6,29 +6,35 @@
 //
 // # Protocol
 //
-// Agents and commands use HTTP with JSON bodies. [Port] accepts only members, by mutual TLS:
+// Agents and commands use HTTP with JSON bodies. [Port] accepts only the agents' keys, by mutual TLS, and only requests
+// that name the cluster ID and the epoch of its document in the header X-Apus-Lineage:
 //
 //	GET  /status          the Status of the node
-//	GET  /document        the newest document that the node has; 304 unless its version exceeds the query's "after"
-//	PUT  /document        replaces the document; 409 unless the body has the next version
+//	GET  /read            the document and the fence, with the Freshness in the query's "want" if possible
+//	GET  /document        the node's own copy, which may be stale; 304 unless its version exceeds the query's "after"
+//	PUT  /document        replaces the document; 409 unless the body has the next version, and the query the present "fence"
+//	GET  /builder         the builder file with the query's "hash"
 //	POST /disks           inspects the disks at a list of paths
-//	POST /raft            a message of package consensus
+//	POST /raft            a message of package consensus, with the query's "floor"
 //
-// [JoinPort] accepts anyone, and its only route, POST /join, requires a token.
+// [JoinPort] accepts anyone:
+//
+//	POST /join            requires a token
+//	POST /standing        tells a machine why it is refused
+//	POST /console         requires a secret that only the servers of the same machine can read
 package agent
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/singleflight"
 
+	"apus/impl/assert"
 	"apus/impl/client/nodetls"
 	"apus/impl/cluster"
 	"apus/impl/cluster/consensus"
@@ -54,16 +60,20 @@ type Config struct {
 	Query   QueryFunc
 	// Accepted, if not nil, is called with each document that the agent learns to be committed. It must not block.
 	Accepted func(*cluster.Document)
+	// Console, if not nil, responds to the JSON of a request of Dir.AskAgent.
+	Console func(ctx context.Context, request []byte) (any, error)
 }
 
-// Agent is the agent of one node.
+// Agent is the agent of one node, under one ID.
 type Agent struct {
-	cfg       Config
-	host      *host.Host
-	self      identity
-	tls       *nodetls.Identity
-	peers     *Client
-	consensus *consensus.Node
+	cfg           Config
+	host          *host.Host
+	self          identity
+	peers         *Client
+	consensus     *consensus.Node
+	builders      *builderStore
+	downloads     chan download
+	consoleSecret string
 	// probes keeps a disk that hangs from blocking more than one goroutine.
 	probes singleflight.Group
 	// committed is the last value of the consensus, or nil if this release cannot read it. Only its goroutine uses it.
@@ -71,22 +81,31 @@ type Agent struct {
 
 	mu struct {
 		sync.Mutex
-		doc     *cluster.Document
-		changed chan struct{} // closed when doc is replaced
+		state
+		changed chan struct{} // closed when state is replaced
 		// installed is the last document whose files are in place, and ringsAge runs since its rings are.
 		installed *cluster.Document
 		ringsAge  host.Stopwatch
-		// unreadable and failure say why a newer one is not.
-		unreadable, failure error
-		waiting             string
+		// failure says why a newer one is not.
+		failure error
+		// abstains says why the agent takes no part in the consensus, and standing why the others refuse it.
+		abstains, standing error
+		waiting            string
 	}
+}
+
+// state is what an agent knows to be committed.
+type state struct {
+	doc *cluster.Document
+	// fence is consensus.Value.Fence.
+	fence uint64
+	// unreadable is the error for a newer document.
+	unreadable error
 }
 
 // Run runs the agent of a directory until ctx ends, or until it cannot save its state.
 func Run(ctx context.Context, h *host.Host, cfg Config) error {
-	a := &Agent{cfg: cfg, host: h}
-	var err error
-	if a.self, a.mu.doc, err = cfg.Dir.read(h.FS); err != nil {
+	if _, err := cfg.Dir.readIdentity(h.FS); err != nil {
 		return err
 	}
 	lock, err := cfg.Dir.lock(h.FS)
@@ -94,24 +113,70 @@ func Run(ctx context.Context, h *host.Host, cfg Config) error {
 		return err
 	}
 	defer lock.Close()
-	a.mu.changed = make(chan struct{})
-	in := &installer{host: h, dir: cfg.Dir, self: a.self.ID, saved: a.mu.doc.Version}
-	a.install(in) // first, because the certificate may have expired while the machine was off
-	if a.tls, err = nodetls.Load(h, cfg.Dir.tls()); err != nil {
+	for {
+		a := &Agent{cfg: cfg, host: h, downloads: make(chan download)}
+		if err := a.run(ctx); !errors.Is(err, errNewID) {
+			return err
+		}
+	}
+}
+
+func (a *Agent) run(ctx context.Context) error {
+	if err := a.open(); err != nil {
 		return err
 	}
-	a.peers = newClient(h, a.tls, a.self, a.mu.doc)
 	defer a.peers.Close()
-	a.consensus, err = consensus.Open(h, consensus.Config{ID: a.self.ID, File: cfg.Dir.file(raftFile), Send: a.send, Commit: a.commit, Members: a.members})
-	if err != nil {
-		return fmt.Errorf(`%w; run "apus cluster reset --force", and join this machine again with its disks`, err)
+	in := &installer{host: a.host, dir: a.cfg.Dir, self: a.self.ID, saved: a.mu.doc.Version}
+	unfit := a.checkState()
+	if unfit == nil {
+		a.install(in) // at once, because the servers' certificate may have expired while the machine was off
 	}
-	return runAll(ctx, a.consensus.Run, a.serveMembers, a.serveJoins, a.catchUp, a.reconcile, func(ctx context.Context) error {
-		for doc := a.install(in); ctx.Err() == nil; doc = a.install(in) {
-			a.await(ctx, doc.Version+1, reinstallInterval)
-		}
-		return nil
+	return runAll(ctx, a.serveMembers, a.servePublic, func(ctx context.Context) error { return a.participate(ctx, in, unfit) })
+}
+
+func (a *Agent) open() (err error) {
+	fsys, dir := a.host.FS, a.cfg.Dir
+	if a.self, a.mu.doc, err = dir.read(fsys); err != nil {
+		return err
+	} else if a.builders, err = openBuilders(fsys, dir); err != nil {
+		return err
+	}
+	keys, err := dir.readKeys(fsys, a.mu.doc)
+	if err == nil && keys.Agent == nil {
+		keys.Agent = cluster.NewKey()
+		err = dir.writeAgentKey(fsys, keys.Agent)
+	}
+	if err == nil && a.cfg.Console != nil {
+		a.consoleSecret, err = dir.newConsoleSecret(fsys)
+	}
+	if err != nil {
+		return err
+	}
+	a.mu.changed = make(chan struct{})
+	a.consensus = consensus.New(a.host, consensus.Config{
+		ID: a.self.ID, File: dir.file(raftFile), Send: a.send, Admit: a.admitMessage, Commit: a.commit, Members: a.members,
 	})
+	a.peers, err = newClient(a.host, dir, a.self, keys, a.mu.doc)
+	return err
+}
+
+// checkState completes the document from the disk. It returns consensus.ErrStateLost if the files show that they have gone backwards.
+func (a *Agent) checkState() error {
+	if a.self.Retired {
+		return consensus.ErrStateLost
+	} else if err := a.cfg.Dir.checkVersion(a.host.FS, a.mu.doc); err != nil {
+		return err
+	}
+	return a.fill(a.mu.doc, nil)
+}
+
+// fill gives a document that this agent has stored its builder files.
+func (a *Agent) fill(doc, known *cluster.Document) error {
+	err := fill(doc, known, a.builders.read)
+	if errors.Is(err, errNoBuilder) {
+		return fmt.Errorf("%w: %w", consensus.ErrStateLost, err)
+	}
+	return err
 }
 
 // runAll runs some functions until one of them returns.
@@ -128,35 +193,24 @@ func runAll(ctx context.Context, all ...func(context.Context) error) error {
 	return g.Wait()
 }
 
-func (a *Agent) document() *cluster.Document {
+func (a *Agent) state() state {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.mu.doc
+	return a.mu.state
 }
 
-// accept takes note of a committed document.
-func (a *Agent) accept(doc *cluster.Document) {
-	if a.cfg.Accepted != nil {
-		a.cfg.Accepted(doc)
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if doc.Version > a.mu.doc.Version {
-		close(a.mu.changed)
-		a.mu.doc, a.mu.changed = doc, make(chan struct{})
-	}
-}
+func (a *Agent) document() *cluster.Document { return a.state().doc }
 
-// await returns the newest document once that has at least a version, or after a timeout.
-func (a *Agent) await(ctx context.Context, version uint64, timeout time.Duration) *cluster.Document {
+// await returns the state once that passes a test, or after a timeout.
+func (a *Agent) await(ctx context.Context, timeout time.Duration, passes func(state) bool) state {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
 		a.mu.Lock()
-		doc, changed := a.mu.doc, a.mu.changed
+		s, changed := a.mu.state, a.mu.changed
 		a.mu.Unlock()
-		if doc.Version >= version || ctx.Err() != nil {
-			return doc
+		if passes(s) || ctx.Err() != nil {
+			return s
 		}
 		select {
 		case <-changed:
@@ -165,17 +219,47 @@ func (a *Agent) await(ctx context.Context, version uint64, timeout time.Duration
 	}
 }
 
-func (a *Agent) commit(v consensus.Value) {
+func newerThan(doc *cluster.Document) func(state) bool {
+	return func(s state) bool { return s.doc.Version > doc.Version }
+}
+
+// commit takes note of a committed value. Nothing else replaces the agent's state.
+func (a *Agent) commit(v consensus.Value) error {
+	s := a.state()
 	doc, err := cluster.Decode(v.Data)
-	if a.committed = doc; err == nil {
-		a.accept(doc)
-	} else {
-		a.committed = nil
+	if a.committed, s.unreadable = nil, err; err != nil {
 		a.host.Log.Error("cannot use the cluster's document", "version", v.Version, "error", err)
+	} else if err := a.accept(v, doc, s.doc); err != nil {
+		return err
+	} else if a.committed, s.fence = doc, v.Fence; doc.Version > s.doc.Version { // a node joins with a document that its log lacks
+		s.doc = doc
+		a.peers.learn(doc)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.mu.unreadable = err
+	close(a.mu.changed)
+	a.mu.state, a.mu.changed = s, make(chan struct{})
+	return nil
+}
+
+// accept completes the document of a committed value, and returns an error if it cannot follow the one that the agent has.
+func (a *Agent) accept(v consensus.Value, doc, have *cluster.Document) error {
+	if doc.Lineage != have.Lineage { // the log has been copied from elsewhere
+		return fmt.Errorf("%w: its log is of another cluster or epoch", consensus.ErrStateLost)
+	}
+	i := slices.IndexFunc(doc.History, func(c cluster.Change) bool { return c.Version == have.Version })
+	if i >= 0 && doc.History[i].ID != have.History[0].ID {
+		return consensus.ErrDiverged
+	}
+	err := errors.Join(
+		assert.Check(doc.Version == v.Version, "a document has the version of its value", doc.Version, v.Version),
+		assert.Check(doc.Format > 1 || v.Fence == 0, "no fence is raised while agents of release 0.4 may run", v.Fence),
+		assert.Check(doc.Version < have.Version || doc.Format >= have.Format, "the format of the document never decreases", have.Format, doc.Format),
+		a.fill(doc, have))
+	if err == nil && a.cfg.Accepted != nil {
+		a.cfg.Accepted(doc)
+	}
+	return err
 }
 
 func (a *Agent) members(consensus.Value) (all []consensus.Member) {
@@ -190,8 +274,8 @@ func (a *Agent) members(consensus.Value) (all []consensus.Member) {
 	return all
 }
 
-func (a *Agent) send(ctx context.Context, to uint64, message []byte) error {
-	n := a.document().Member(to)
+func (a *Agent) send(ctx context.Context, to uint64, message consensus.Message) error {
+	n := a.peers.newest().Member(to)
 	if n == nil {
 		return nodetls.ErrNotMember
 	}
@@ -220,99 +304,16 @@ func (a *Agent) install(in *installer) *cluster.Document {
 	return doc
 }
 
-// catchUpInterval is how often a node without a leader asks another for its document.
-const catchUpInterval = 3 * time.Second
-
-// catchUp fetches the document while there is no leader. The leader may be a node that has joined while this one was down,
-// and that it therefore neither accepts nor knows how to reach.
-func (a *Agent) catchUp(ctx context.Context) error {
-	for turn := 0; host.Sleep(ctx, catchUpInterval) == nil; turn++ {
-		doc := a.document()
-		if n := &doc.Nodes[turn%len(doc.Nodes)]; a.consensus.Status().Leader == 0 && n.ID != a.self.ID && n.ID != 0 {
-			if newer, _ := a.peers.fetch(ctx, n, doc.Version); newer != nil { // another node may respond
-				a.accept(newer)
+// keepInstalled installs each new document, restores files that someone has changed, and deletes the builders that are no longer needed.
+func (a *Agent) keepInstalled(ctx context.Context, in *installer) error {
+	for ctx.Err() == nil {
+		doc := a.install(in)
+		if stored, err := a.consensus.Stored(ctx); err == nil && in.saved == doc.Version && doc.Format > 1 {
+			if err := a.builders.sweep(append(stored, doc.Encode())); err != nil {
+				a.host.Log.Warn("cannot delete an old builder", "error", err)
 			}
 		}
+		a.await(ctx, reinstallInterval, newerThan(doc))
 	}
 	return nil
-}
-
-// Errors of a change of the document.
-var (
-	// ErrConflict means that another change has come first.
-	ErrConflict = errors.New("another change has come first")
-	// ErrNoQuorum means that nothing has changed.
-	ErrNoQuorum = errors.New(`too few agents are running to change the cluster; "apus cluster status" shows which are missing`)
-	// ErrInDoubt means that the change may yet take effect.
-	ErrInDoubt = errors.New(`the agents have not confirmed the change, which may yet take effect; "apus cluster history" shows whether it has`)
-)
-
-const (
-	swapTimeout     = 10 * time.Second
-	proposeInterval = time.Second
-)
-
-// record completes the successor of a document.
-func record(h *host.Host, next *cluster.Document, by, what string) {
-	next.Record(cluster.Change{ID: rand.Text(), At: h.Clock.Now().UTC(), By: by, What: what})
-}
-
-// checkVoters returns an error if a document shuts out a voter without which the others are no majority. They could then
-// not even remove it from the voters. The error is ErrNoQuorum if this agent cannot tell yet.
-func (a *Agent) checkVoters(ctx context.Context, doc, next *cluster.Document) error {
-	i := slices.IndexFunc(doc.Nodes, func(n cluster.Node) bool { return n.ID != 0 && next.Member(n.ID) == nil })
-	if doc.Version != next.Version-1 {
-		return ErrNoQuorum
-	} else if i < 0 {
-		return nil
-	}
-	statuses, _ := a.peers.Statuses(ctx, doc)
-	var voters []uint64 // only the leader is sure to know them
-	for _, s := range statuses {
-		if s.ID == s.Leader {
-			voters = s.Voters
-		}
-	}
-	maps.DeleteFunc(statuses, func(_ string, s Status) bool {
-		n := next.Member(s.ID)
-		return n == nil || n.State == cluster.Removing || !slices.Contains(voters, s.ID) // one that is leaving soon stops voting
-	})
-	switch {
-	case len(voters) == 0:
-		return ErrNoQuorum
-	case len(statuses) > len(voters)/2, !slices.ContainsFunc(voters, func(id uint64) bool { return doc.Member(id) != nil && next.Member(id) == nil }):
-		return nil
-	}
-	return fmt.Errorf(`without %s, only %d of the %d voting agents respond, and nothing could be changed any more; `+
-		`start or add other machines first, or see "Lost and removed machines" in the manual`, doc.Nodes[i].Name, len(statuses), len(voters))
-}
-
-// swap commits a document, provided that the present one has the version before it.
-func (a *Agent) swap(ctx context.Context, next *cluster.Document) error {
-	if err := next.Validate(); err != nil {
-		return err
-	}
-	value, failure := consensus.Value{Version: next.Version, Data: next.Encode()}, ErrNoQuorum
-	for doc, begun := a.document(), host.StartStopwatch(); ; doc = a.await(ctx, next.Version, proposeInterval) {
-		switch i := slices.IndexFunc(doc.History, func(c cluster.Change) bool { return c.Version == next.Version }); {
-		case i >= 0 && doc.History[i].ID == next.History[0].ID:
-			return nil
-		case i >= 0:
-			return ErrConflict
-		case doc.Version >= next.Version: // the history no longer has it
-			return ErrInDoubt
-		case ctx.Err() != nil, begun.Elapsed() > swapTimeout:
-			return failure
-		}
-		if failure == ErrNoQuorum { // nothing has been proposed yet
-			if err := a.checkVoters(ctx, doc, next); errors.Is(err, ErrNoQuorum) {
-				continue
-			} else if err != nil {
-				return err
-			}
-		}
-		if err := a.consensus.Propose(ctx, value); !errors.Is(err, consensus.ErrNoLeader) {
-			failure = ErrInDoubt
-		}
-	}
 }

@@ -2,19 +2,22 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/client/backend"
 	"apus/impl/client/nodetls"
 	"apus/impl/cluster"
+	"apus/impl/cluster/consensus"
 	"apus/impl/host"
 	"apus/impl/lib/panics"
 )
@@ -23,14 +26,20 @@ const (
 	connTimeout    = 2 * time.Second
 	requestTimeout = 5 * time.Second
 	// maxConflicts bounds the attempts at a change that others keep preceding.
-	maxConflicts = 20
+	maxConflicts  = 20
+	lineageHeader = "X-Apus-Lineage"
 )
 
-// Client sends requests to the agents of a cluster, with the certificate of one node.
+// Client sends requests to the agents of a cluster, with the key of one node.
 type Client struct {
 	host *host.Host
-	http *backend.Client
+	dir  Dir
 	self identity
+	keys Keys
+	tls  *nodetls.Identity
+	http *backend.Client
+	// known is the newest committed document that the client has seen. It says which agents to accept, and may lack the builder files.
+	known atomic.Pointer[cluster.Document]
 	// Installed is the document that the node had on its disk when the client was opened.
 	Installed *cluster.Document
 }
@@ -38,26 +47,56 @@ type Client struct {
 // NewClient returns the client of the node in a directory. The caller must close it.
 func NewClient(h *host.Host, dir Dir) (*Client, error) {
 	self, doc, err := dir.read(h.FS)
+	if err == nil {
+		err = fill(doc, nil, func(hash string) ([]byte, error) { return dir.readBuilder(h.FS, hash) })
+	}
 	if err != nil {
 		return nil, err
 	}
-	id, err := nodetls.Load(h, dir.tls())
+	keys, err := dir.readKeys(h.FS, doc)
 	if err != nil {
 		return nil, err
 	}
-	return newClient(h, id, self, doc), nil
+	return newClient(h, dir, self, keys, doc)
 }
 
-func newClient(h *host.Host, id *nodetls.Identity, self identity, doc *cluster.Document) *Client {
-	cfg := backend.Config{ConnTimeout: connTimeout, NodeTimeout: requestTimeout, IdleTimeout: 30 * time.Second, MaxIdlePerHost: 2, Log: h.Log}
-	return &Client{host: h, http: backend.New(id.Net(), cfg), self: self, Installed: doc}
+func newClient(h *host.Host, dir Dir, self identity, keys Keys, doc *cluster.Document) (*Client, error) {
+	ca, err := doc.Authority()
+	if err != nil {
+		return nil, err
+	}
+	c, issuer := &Client{host: h, dir: dir, self: self, keys: keys, Installed: doc}, &certifier{clock: h.Clock, ca: ca}
+	c.known.Store(doc)
+	c.tls = nodetls.Pinned(h, func() *tls.Certificate { return issuer.certificate(keys.presented(c.newest())) },
+		func(key string) bool { return c.newest().AgentWithKey(key) != nil })
+	c.http = backend.New(c.tls.Net(), backend.Config{ConnTimeout: connTimeout, NodeTimeout: requestTimeout, IdleTimeout: 30 * time.Second, MaxIdlePerHost: 2, Log: h.Log})
+	return c, nil
 }
 
 // Close closes the client's connections.
 func (c *Client) Close() { c.http.Close() }
 
-// Self returns the client's own node in a document, or nil if it has been removed.
-func (c *Client) Self(doc *cluster.Document) *cluster.Node { return doc.Member(c.self.ID) }
+func (c *Client) newest() *cluster.Document { return c.known.Load() }
+
+// learn takes note of the members in a committed document.
+func (c *Client) learn(doc *cluster.Document) {
+	for old := c.newest(); doc.Version > old.Version && !c.known.CompareAndSwap(old, doc); {
+		old = c.newest()
+	}
+}
+
+func (c *Client) presentedKey() string { return cluster.Fingerprint(c.keys.presented(c.newest())) }
+
+// Self returns the client's own node in a document, or nil if it has been removed. Its key identifies it if it has got another ID.
+func (c *Client) Self(doc *cluster.Document) *cluster.Node {
+	if n := doc.Member(c.self.ID); n != nil {
+		return n
+	}
+	return doc.AgentWithKey(c.presentedKey())
+}
+
+// errNoRoute is the response of release 0.4 to a request that it does not know.
+var errNoRoute = errors.New("the agent does not know the request; upgrade apus there")
 
 // unreachable is the error of a request that has got no response.
 type unreachable struct{ error }
@@ -66,7 +105,10 @@ func (u unreachable) Unwrap() error { return u.error }
 
 // exchange returns the body of a successful response, which is nil for 304.
 func exchange(ctx context.Context, client *backend.Client, r *backend.Request, body []byte) ([]byte, error) {
-	r.Header = http.Header{"User-Agent": {"apus cluster"}}
+	if r.Header == nil {
+		r.Header = http.Header{}
+	}
+	r.Header.Set("User-Agent", "apus cluster")
 	if r.Method != http.MethodGet {
 		r.Body, r.ContentLength = bytes.NewReader(body), int64(len(body))
 	}
@@ -89,15 +131,15 @@ func exchange(ctx context.Context, client *backend.Client, r *backend.Request, b
 }
 
 func (c *Client) request(ctx context.Context, n *cluster.Node, method, path string, body []byte) ([]byte, error) {
-	r := &backend.Request{Method: method, Addr: address(n.IP, Port)}
-	if r.Path, r.RawQuery, _ = strings.Cut(path, "?"); method == http.MethodPut {
+	r := &backend.Request{Method: method, Addr: address(n.IP, Port), Header: http.Header{lineageHeader: {c.newest().Stamp()}}}
+	if r.Path, r.RawQuery, _ = strings.Cut(path, "?"); method == http.MethodPut || r.RawQuery == fmt.Sprint("want=", Final) {
 		r.NodeTimeout = swapTimeout + requestTimeout
 	}
 	return exchange(ctx, c.http, r, body)
 }
 
-func (c *Client) sendRaft(ctx context.Context, n *cluster.Node, message []byte) error {
-	_, err := c.request(ctx, n, http.MethodPost, "/raft", message)
+func (c *Client) sendRaft(ctx context.Context, n *cluster.Node, m consensus.Message) error {
+	_, err := c.request(ctx, n, http.MethodPost, fmt.Sprint("/raft?floor=", m.Floor), m.Raft)
 	return err
 }
 
@@ -107,7 +149,29 @@ func (c *Client) fetch(ctx context.Context, n *cluster.Node, after uint64) (*clu
 	if text == nil {
 		return nil, err
 	}
-	return cluster.Decode(text)
+	return c.decode(text)
+}
+
+// decode returns a committed document that an agent has sent, which may lack the builder files.
+func (c *Client) decode(text []byte) (*cluster.Document, error) {
+	doc, err := cluster.Decode(text)
+	if err != nil {
+		return nil, err
+	} else if doc.Lineage != c.newest().Lineage {
+		return nil, errOtherLineage
+	}
+	members := *doc
+	members.Builders = nil // the caller fills them in
+	c.learn(&members)
+	return doc, nil
+}
+
+func (c *Client) fetchBuilder(ctx context.Context, n *cluster.Node, hash string) ([]byte, error) {
+	file, err := c.request(ctx, n, http.MethodGet, "/builder?hash="+hash, nil)
+	if err == nil && (cluster.Builder{File: file}).Sum() != hash {
+		return nil, fmt.Errorf("%s has sent a damaged builder", n.Name)
+	}
+	return file, err
 }
 
 // Statuses asks every member for its status. It returns the statuses and the errors by the nodes' names.
@@ -144,15 +208,6 @@ func (c *Client) status(ctx context.Context, n *cluster.Node) (s Status, err err
 	return s, err
 }
 
-// IsLockedOut reports whether other nodes refuse the client's certificate and none accepts it. A node that is removed may not learn of it otherwise.
-func (c *Client) IsLockedOut(ctx context.Context) bool {
-	statuses, failures := c.Statuses(ctx, c.Installed)
-	if self := c.Self(c.Installed); self != nil {
-		delete(statuses, self.Name)
-	}
-	return len(statuses) == 0 && slices.ContainsFunc(slices.Collect(maps.Values(failures)), nodetls.IsRefusal)
-}
-
 // Inspect has a node check the disks at some paths.
 func (c *Client) Inspect(ctx context.Context, n *cluster.Node, paths []string) (volumes []cluster.Volume, err error) {
 	body, _ := json.Marshal(paths) // it cannot fail
@@ -168,46 +223,109 @@ func (c *Client) Inspect(ctx context.Context, n *cluster.Node, paths []string) (
 // ErrNoAgent is returned if no agent responds.
 var ErrNoAgent = errors.New("no agent of the cluster responds; start apus-agent")
 
-// Document returns the newest document of the first agent that responds, beginning with the client's own, and that agent's node.
-func (c *Client) Document(ctx context.Context) (*cluster.Document, *cluster.Node, error) {
-	nodes := slices.DeleteFunc(slices.Clone(c.Installed.Nodes), func(n cluster.Node) bool { return n.ID == 0 })
-	i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == c.self.ID })
-	if i < 0 {
-		return nil, nil, errRemoved
+// Reading is a document that an agent has returned.
+type Reading struct {
+	*cluster.Document
+	Freshness Freshness
+	// Via is the node of that agent.
+	Via   *cluster.Node
+	fence uint64
+}
+
+// Read returns the document of the first agent that responds and takes part in the consensus, beginning with the client's own.
+// It has less than the wanted freshness if that agent cannot reach a majority.
+func (c *Client) Read(ctx context.Context, want Freshness) (*Reading, error) {
+	known := c.newest()
+	self := c.Self(known)
+	if self == nil {
+		return nil, errRemoved
 	}
+	nodes := slices.DeleteFunc(slices.Clone(known.Nodes), func(n cluster.Node) bool { return n.ID == 0 })
+	i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == self.ID })
 	var first error
+	var fallback *Reading
 	for _, n := range slices.Concat(nodes[i:], nodes[:i]) {
-		doc, err := c.fetch(ctx, &n, 0)
-		if !errors.As(err, new(unreachable)) {
-			return doc, &n, err
-		} else if first == nil {
-			first = err
+		r, abstains, err := c.readFrom(ctx, &n, want)
+		switch {
+		case err != nil:
+			first = cmp.Or(first, err)
+		case !abstains:
+			return r, nil
+		case fallback == nil:
+			fallback = r
 		}
 	}
-	return nil, nil, fmt.Errorf("%w (%w)", ErrNoAgent, first)
+	if fallback != nil {
+		return fallback, nil
+	} else if errors.As(first, new(unreachable)) {
+		return nil, fmt.Errorf("%w (%w)", ErrNoAgent, first)
+	}
+	return nil, first
+}
+
+func (c *Client) readFrom(ctx context.Context, n *cluster.Node, want Freshness) (r *Reading, abstains bool, err error) {
+	var result readResult
+	text, err := c.request(ctx, n, http.MethodGet, fmt.Sprint("/read?want=", want), nil)
+	if errors.Is(err, errNoRoute) {
+		result.Document, err = c.request(ctx, n, http.MethodGet, "/document", nil)
+	} else if err == nil {
+		err = json.Unmarshal(text, &result)
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	r = &Reading{Freshness: result.Freshness, Via: n, fence: result.Fence}
+	if r.Document, err = c.decode(result.Document); err != nil {
+		return nil, false, err
+	}
+	return r, result.Abstains, fill(r.Document, c.Installed, func(hash string) ([]byte, error) {
+		if file, err := c.dir.readBuilder(c.host.FS, hash); err == nil {
+			return file, nil
+		}
+		return c.fetchBuilder(ctx, n, hash)
+	})
+}
+
+// Document is like Read, for a caller that can use a stale document. It also returns the node that has responded.
+func (c *Client) Document(ctx context.Context) (*cluster.Document, *cluster.Node, error) {
+	r, err := c.Read(ctx, Current)
+	if err != nil {
+		return nil, nil, err
+	}
+	return r.Document, r.Via, nil
 }
 
 // Update commits a change of the spec. It calls edit with a copy of the newest document, and again if another change comes first.
+// Every error but ErrInDoubt means that the change will never take effect.
 func (c *Client) Update(ctx context.Context, what string, edit func(next *cluster.Document) error) (*cluster.Document, error) {
+	doc, err := c.update(ctx, func(next *cluster.Document) (string, string, error) { return c.Self(next).Name, what, edit(next) })
+	if errors.Is(err, ErrNoQuorum) || errors.Is(err, ErrNoAgent) {
+		err = cmp.Or(c.Standing(ctx), err)
+	}
+	return doc, err
+}
+
+func (c *Client) update(ctx context.Context, edit func(next *cluster.Document) (by, what string, err error)) (*cluster.Document, error) {
 	for range maxConflicts {
-		doc, via, err := c.Document(ctx)
+		r, err := c.Read(ctx, Current) // the swap fails if it is stale
 		switch {
 		case err != nil:
 			return nil, err
-		case c.Self(doc) == nil:
+		case c.Self(r.Document) == nil:
 			return nil, errRemoved
-		case doc.Released:
+		case r.Released:
 			return nil, errReleased
 		}
-		next := doc.Successor()
-		if err := edit(next); err != nil {
+		next := r.Successor()
+		by, what, err := edit(next)
+		if err != nil {
 			return nil, err
 		}
-		record(c.host, next, c.Self(doc).Name, what)
+		record(c.host, next, by, what)
 		if err := next.Validate(); err != nil {
 			return nil, err
 		}
-		switch _, err = c.request(ctx, via, http.MethodPut, "/document", next.Encode()); {
+		switch _, err = c.request(ctx, r.Via, http.MethodPut, fmt.Sprint("/document?fence=", r.fence), next.Encode()); {
 		case errors.As(err, new(unreachable)):
 			return nil, ErrInDoubt
 		case !errors.Is(err, ErrConflict):

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"apus/impl/assert"
 	"apus/impl/client/tlsconfig"
 	"apus/impl/cluster"
 	"apus/impl/host"
@@ -46,8 +47,10 @@ func (in *installer) install(doc *cluster.Document) error {
 // write replaces the files in an order in which every prefix is a working state.
 func (in *installer) write(doc *cluster.Document) error {
 	fsys := in.host.FS
-	if doc.Version > in.saved {
-		if err := host.ReplaceSecret(fsys, in.dir.file(documentFile), doc.Encode()); err != nil {
+	if err := assert.Check(doc.Version >= in.saved, "an agent never installs an older document", in.saved, doc.Version); err != nil {
+		return err
+	} else if doc.Version > in.saved {
+		if err := host.ReplacePrivate(fsys, in.dir.file(documentFile), doc.Encode()); err != nil {
 			return err
 		}
 		in.saved = doc.Version
@@ -57,6 +60,9 @@ func (in *installer) write(doc *cluster.Document) error {
 		return nil
 	} else if n == nil {
 		return errRemoved
+	}
+	if err := in.dir.put(fsys, versionFile, versionOf(doc)); err != nil {
+		return err
 	}
 	key, err := in.dir.readKey(fsys)
 	if err != nil {

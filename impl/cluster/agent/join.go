@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"crypto/ed25519"
 	"crypto/tls"
 	"encoding/json"
 	"encoding/pem"
@@ -47,6 +46,8 @@ type Application struct {
 	// Commit is false in the first request, which asks for the plan. Revision is then that of the Offer.
 	Commit   bool   `json:"commit"`
 	Revision uint64 `json:"revision"`
+	// Fence is that of the last Offer.
+	Fence uint64 `json:"fence"`
 }
 
 // Offer is the response to an Application.
@@ -54,49 +55,64 @@ type Offer struct {
 	// Plan is nil while the cluster has no rings.
 	Plan     *reconcile.Plan `json:"plan"`
 	Revision uint64          `json:"revision"`
+	// Fence is the one with which an application can be committed. One that has been delayed past a final read has an earlier fence.
+	Fence uint64 `json:"fence"`
 	// Ports are those on which the servers will listen.
 	Ports []int `json:"ports"`
 	// Document is set once the machine has joined.
 	Document json.RawMessage `json:"document,omitempty"`
 }
 
-func (a *Agent) serveJoins(ctx context.Context) error {
+func (a *Agent) servePublic(ctx context.Context) error {
 	ca, err := a.document().Authority()
 	if err != nil {
 		return err
 	}
 	root, _ := pem.Decode(ca.Certificate())
-	return a.serve(ctx, JoinPort, a.serveJoin, web.ServerConfig{
+	return a.serve(ctx, JoinPort, a.routePublic, web.ServerConfig{
 		MaxClients: 64, ClientTimeout: requestTimeout, IdleTimeout: -1, // it is open to strangers
 		TLS: &web.TLSHooks{GetCertificate: func() *tls.Certificate {
-			withCA := *a.tls.Certificate()
+			withCA := *a.peers.tls.Certificate()
 			withCA.Certificate = append(slices.Clip(withCA.Certificate), root.Bytes)
 			return &withCA
 		}},
 	})
 }
 
-func (a *Agent) serveJoin(ctx context.Context, req *web.Request) *web.Response {
-	if req.Method != http.MethodPost || req.Path != "/join" {
+func (a *Agent) routePublic(ctx context.Context, req *web.Request) *web.Response {
+	if req.Method != http.MethodPost {
 		return web.NewResponse(http.StatusNotFound)
 	}
-	var app Application
 	body, err := readBody(req, maxApplication)
-	if err == nil {
-		err = json.Unmarshal(body, &app)
-	}
-	if err == nil {
-		err = a.checkApplication(&app)
-	}
 	if err != nil {
 		return respond(nil, err)
 	}
+	switch req.Path {
+	case "/join":
+		return respond(a.serveJoin(ctx, body))
+	case "/console":
+		return respond(a.serveConsole(ctx, body))
+	case "/standing":
+		var claim cluster.Claim
+		err := json.Unmarshal(body, &claim)
+		return respond(a.document().Judge(claim), err)
+	}
+	return web.NewResponse(http.StatusNotFound)
+}
+
+func (a *Agent) serveJoin(ctx context.Context, body []byte) (*Offer, error) {
+	var app Application
+	if err := json.Unmarshal(body, &app); err != nil {
+		return nil, err
+	} else if err := a.checkApplication(&app); err != nil {
+		return nil, err
+	}
 	for range maxConflicts {
 		if offer, err := a.admit(ctx, &app); !errors.Is(err, ErrConflict) {
-			return respond(offer, err)
+			return offer, err
 		}
 	}
-	return respond(nil, ErrConflict)
+	return nil, ErrConflict
 }
 
 func (a *Agent) checkApplication(app *Application) error {
@@ -148,9 +164,12 @@ func CheckOwnFiles(doc *cluster.Document, app *Application) error {
 
 // admit returns the plan for an application, or commits it.
 func (a *Agent) admit(ctx context.Context, app *Application) (*Offer, error) {
-	doc := a.document()
-	if n := doc.Member(app.Node.ID); n != nil && n.Key == app.Node.Key { // its first response was lost
-		return &Offer{Document: doc.Encode()}, nil
+	s := a.state()
+	doc := s.doc
+	if a.abstains() {
+		return nil, errors.New(`the agent that has issued the token takes no part in the cluster now; "apus cluster status" says why`)
+	} else if n := doc.Member(app.Node.ID); n != nil && n.Key == app.Node.Key { // its first response was lost
+		return &Offer{Document: doc.EncodeWhole()}, nil
 	} else if err := a.checkToken(doc, app); err != nil { // the change that came first may have revoked it
 		return nil, err
 	}
@@ -160,7 +179,7 @@ func (a *Agent) admit(ctx context.Context, app *Application) (*Offer, error) {
 			return nil, fmt.Errorf("the address %s is that of %s, which is running; choose another with --address", n.IP, n.Name)
 		}
 	}
-	next, offer := doc.Successor(), &Offer{Revision: doc.Revision, Ports: doc.Ports()}
+	next, offer := doc.Successor(), &Offer{Revision: doc.Revision, Fence: s.fence, Ports: doc.Ports()}
 	err := next.Join(app.Applicant)
 	if err == nil {
 		err = next.Spec.Validate()
@@ -171,15 +190,15 @@ func (a *Agent) admit(ctx context.Context, app *Application) (*Offer, error) {
 	case !app.Commit && len(doc.Builders) > 0:
 		offer.Plan, err = reconcile.NewPlan(next, Reports(statuses), a.host.Clock.Now())
 		return offer, err
-	case !app.Commit:
+	case !app.Commit, app.Fence != s.fence:
 		return offer, nil
 	case app.Revision != 0 && app.Revision != doc.Revision:
 		return nil, ErrOutdatedPlan
 	}
 	next.Revision++
 	record(a.host, next, app.Node.Name, "join")
-	offer.Document = next.Encode()
-	return offer, a.swap(ctx, next)
+	offer.Document = next.EncodeWhole()
+	return offer, a.swap(ctx, next, s.fence)
 }
 
 // ErrOutdatedPlan is the error for a plan that was made for another revision of the spec.
@@ -195,7 +214,7 @@ type Inviter struct {
 // NewInviter returns a client that the caller must close.
 func NewInviter(h *host.Host, token cluster.Token) *Inviter {
 	i := &Inviter{host: h, token: token}
-	i.http = backend.New(pinnedNet{h.Net, token}, backend.Config{ConnTimeout: requestTimeout, NodeTimeout: joinTimeout, Log: h.Log})
+	i.http = backend.New(pinnedNet(h.Net, token), backend.Config{ConnTimeout: requestTimeout, NodeTimeout: joinTimeout, Log: h.Log})
 	return i
 }
 
@@ -206,7 +225,7 @@ func (i *Inviter) Close() { i.http.Close() }
 func (i *Inviter) LocalIP(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	conn, err := pinnedNet{i.host.Net, i.token}.Dial(ctx, address(i.token.Host, JoinPort))
+	conn, err := pinnedNet(i.host.Net, i.token).Dial(ctx, address(i.token.Host, JoinPort))
 	if err != nil {
 		return "", i.explain(err)
 	}
@@ -224,6 +243,17 @@ func (i *Inviter) explain(err error) error {
 
 // Apply sends an application.
 func (i *Inviter) Apply(ctx context.Context, app Application) (*Offer, error) {
+	for range maxConflicts {
+		offer, err := i.send(ctx, app)
+		if err != nil || !app.Commit || offer.Document != nil {
+			return offer, err
+		}
+		app.Fence = offer.Fence
+	}
+	return nil, ErrConflict
+}
+
+func (i *Inviter) send(ctx context.Context, app Application) (*Offer, error) {
 	app.Secret, app.Clock = i.token.Secret[:], i.host.Clock.Now()
 	body, err := json.Marshal(app)
 	if err != nil {
@@ -240,33 +270,38 @@ func (i *Inviter) Apply(ctx context.Context, app Application) (*Offer, error) {
 }
 
 // Accept makes a directory that of a node which has joined, and returns its first document.
-func (d Dir) Accept(h *host.Host, offer *Offer, self uint64, key ed25519.PrivateKey) (*cluster.Document, error) {
+func (d Dir) Accept(h *host.Host, offer *Offer, self uint64, keys Keys) (*cluster.Document, error) {
 	doc, err := cluster.Decode(offer.Document)
 	if err != nil {
 		return nil, err
 	}
-	return doc, d.create(h, doc, self, key, consensus.Value{})
-}
-
-// pinnedNet connects only to the node that a token names.
-type pinnedNet struct {
-	host.Net
-	token cluster.Token
+	return doc, d.create(h, doc, self, keys, consensus.Value{})
 }
 
 var errWrongPin = errors.New("the certificate does not match the token")
 
-func (n pinnedNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
+// pinnedNet connects only to the node that a token names.
+func pinnedNet(n host.Net, token cluster.Token) host.Net {
+	return publicNet{n, func(s tls.ConnectionState) error {
+		if chain := s.PeerCertificates; len(chain) != 2 || cluster.Pin(chain[1].Raw, nodetls.Fingerprint(chain[0].RawSubjectPublicKeyInfo)) != token.Pin {
+			return errWrongPin
+		}
+		return nil
+	}}
+}
+
+// publicNet connects to JoinPort, which needs no certificate of the client.
+type publicNet struct {
+	host.Net
+	verify func(tls.ConnectionState) error
+}
+
+func (n publicNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	raw, err := n.Net.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	conn := tls.Client(raw, &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
-		if chain := s.PeerCertificates; len(chain) != 2 || cluster.Pin(chain[1].Raw, nodetls.Fingerprint(chain[0].RawSubjectPublicKeyInfo)) != n.token.Pin {
-			return errWrongPin
-		}
-		return nil
-	}})
+	conn := tls.Client(raw, &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, VerifyConnection: n.verify})
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		return nil, err

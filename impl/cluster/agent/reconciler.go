@@ -19,13 +19,15 @@ const (
 	reconcileInterval = 2 * time.Second
 	// dutyCycle keeps the attempts in a large cluster to a share of the time, because each queries every disk.
 	dutyCycle = 5
+	// byAgents is the author of the changes that no operator has asked for.
+	byAgents = "reconciler"
 )
 
 // reconcile takes the steps of the reconciler while this node is the leader. A former leader that goes on does no harm,
 // because its step depends on a version of the document.
 func (a *Agent) reconcile(ctx context.Context) error {
 	var idle uint64 // a version that needs no step
-	for doc, pause := a.document(), time.Duration(0); ctx.Err() == nil; doc = a.await(ctx, doc.Version+1, max(pause, reconcileInterval)) {
+	for doc, pause := a.document(), time.Duration(0); ctx.Err() == nil; doc = a.await(ctx, max(pause, reconcileInterval), newerThan(doc)).doc {
 		var err error
 		watch := host.StartStopwatch()
 		if a.consensus.Status().Leader == a.self.ID && doc.Version != idle {
@@ -70,8 +72,8 @@ func (a *Agent) step(ctx context.Context, doc *cluster.Document) error {
 	if err != nil {
 		return err
 	}
-	record(a.host, next, "reconciler", what)
-	return a.swap(ctx, next)
+	record(a.host, next, byAgents, what)
+	return a.swap(ctx, next, a.state().fence)
 }
 
 // Health queries the storage servers about the rings of a document, which have the given age.

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"apus/impl/cluster"
+	"apus/impl/cluster/consensus"
 	"apus/impl/cluster/reconcile"
 	"apus/impl/host"
 	"apus/impl/web"
@@ -30,6 +32,11 @@ type Status struct {
 	Voters []uint64      `json:"voters"`
 	// Waiting is why the reconciler takes no step, if the node runs it.
 	Waiting string `json:"waiting,omitempty"`
+	// Abstains means that the agent takes no part in the consensus. Problem says why.
+	Abstains bool `json:"abstains,omitempty"`
+	// Format is the latest format of documents that it can read, and AgentKey the fingerprint of its own key. Release 0.4 has neither.
+	Format   int    `json:"format"`
+	AgentKey string `json:"agent_key"`
 }
 
 // Reports returns the part of some statuses that the reconciler needs.
@@ -62,7 +69,7 @@ func (a *Agent) serve(ctx context.Context, port int, handler web.HandlerFunc, cf
 }
 
 func (a *Agent) serveMembers(ctx context.Context) error {
-	onlyMembers := func(ln net.Listener) net.Listener { return a.tls.Listener(ln, false) }
+	onlyMembers := func(ln net.Listener) net.Listener { return a.peers.tls.Listener(ln, false) }
 	return a.serve(ctx, Port, a.route, web.ServerConfig{TLS: &web.TLSHooks{Listener: onlyMembers}})
 }
 
@@ -71,27 +78,59 @@ func (a *Agent) route(ctx context.Context, req *web.Request) *web.Response {
 	if err != nil {
 		return respond(nil, err)
 	}
+	doc := a.document()
+	if stamp := req.Header.Get(lineageHeader); stamp != doc.Stamp() && (stamp != "" || doc.Format > 1) { // release 0.4 sends none
+		return respond(nil, errOtherLineage)
+	}
+	number := func(name string) uint64 {
+		n, _ := strconv.ParseUint(req.Query().Get(name), 10, 64) // 0 if there is none
+		return n
+	}
 	switch req.Method + " " + req.Path {
 	case "GET /status":
 		return respond(a.status(ctx), nil)
 	case "GET /document":
-		after, _ := strconv.ParseUint(req.Query().Get("after"), 10, 64) // 0 if there is none
-		if doc := a.document(); doc.Version > after {
-			return respond(doc, nil)
+		if doc.Version > number("after") {
+			return respond(json.RawMessage(doc.Encode()), nil)
 		}
 		return web.NewResponse(http.StatusNotModified)
+	case "GET /read":
+		return respond(a.serveRead(ctx, Freshness(number("want"))), nil)
+	case "GET /builder":
+		file, err := a.builders.read(req.Query().Get("hash"))
+		if err != nil {
+			return respond(nil, err)
+		}
+		return web.Text(http.StatusOK, string(file), "application/octet-stream")
 	case "PUT /document":
 		next, err := cluster.Decode(body)
 		if err == nil {
-			err = a.swap(ctx, next)
+			err = a.swap(ctx, next, number("fence"))
 		}
 		return respond(nil, err)
 	case "POST /disks":
 		return respond(a.inspect(body))
 	case "POST /raft":
-		return respond(nil, a.consensus.Receive(ctx, body))
+		return respond(nil, a.consensus.Receive(ctx, consensus.Message{Raft: body, Floor: number("floor")}))
 	}
 	return web.NewResponse(http.StatusNotFound)
+}
+
+// readResult is the response to GET /read.
+type readResult struct {
+	Document  json.RawMessage `json:"document"`
+	Fence     uint64          `json:"fence"`
+	Freshness Freshness       `json:"freshness"`
+	// Abstains is Status.Abstains.
+	Abstains bool `json:"abstains"`
+}
+
+func (a *Agent) serveRead(ctx context.Context, want Freshness) readResult {
+	s, got, abstains := a.state(), Stale, a.abstains()
+	if !abstains {
+		s, got = a.read(ctx, want)
+	}
+	return readResult{s.doc.Encode(), s.fence, got, abstains}
 }
 
 func readBody(req *web.Request, limit int64) ([]byte, error) {
@@ -108,7 +147,10 @@ type outcome struct {
 }
 
 func outcomes() []outcome {
-	return []outcome{{http.StatusConflict, ErrConflict}, {http.StatusServiceUnavailable, ErrNoQuorum}, {http.StatusGatewayTimeout, ErrInDoubt}}
+	return []outcome{
+		{http.StatusConflict, ErrConflict}, {http.StatusServiceUnavailable, ErrNoQuorum}, {http.StatusGatewayTimeout, ErrInDoubt},
+		{http.StatusMisdirectedRequest, errOtherLineage}, {http.StatusNotFound, errNoRoute},
+	}
 }
 
 // respond returns a result in JSON, or the text of an error.
@@ -157,8 +199,10 @@ func InspectAll(fsys host.FS, paths []string, mayBeDirectories bool) (volumes []
 func (a *Agent) status(ctx context.Context) Status {
 	group := a.consensus.Status()
 	s := Status{ID: a.self.ID, Release: a.cfg.Release, Leader: group.Leader, Voters: group.Voters}
+	s.Format, s.AgentKey = cluster.Format, cluster.Fingerprint(a.peers.keys.Agent)
 	a.mu.Lock()
-	doc, installed, problem := a.mu.doc, a.mu.installed, errors.Join(a.mu.unreadable, a.mu.failure)
+	doc, installed, problem := a.mu.doc, a.mu.installed, cmp.Or(a.mu.abstains, a.mu.standing, errors.Join(a.mu.unreadable, a.mu.failure))
+	s.Abstains = a.mu.abstains != nil
 	if s.Waiting = a.mu.waiting; installed != nil {
 		s.Version, s.RingsAge = installed.Version, a.mu.ringsAge.Elapsed()
 	}

@@ -1,17 +1,14 @@
 package agent
 
 import (
-	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	mrand "math/rand/v2"
 	"path"
 	"strings"
 
-	"apus/impl/client/tlsconfig"
 	"apus/impl/cluster"
 	"apus/impl/cluster/consensus"
 	"apus/impl/config"
@@ -28,15 +25,37 @@ const (
 	identityFile = StateDir + "/node.json" // written last, so that a node has all files or is none
 	documentFile = StateDir + "/document.json"
 	raftFile     = StateDir + "/raft"
+	keyFile      = StateDir + "/key"
+	buildersDir  = StateDir + "/builders"
+	consoleFile  = StateDir + "/console" // the secret of Dir.AskAgent
 	lockFile     = StateDir + "/lock"
 	wantedFile   = StateDir + "/wanted"   // a digest of the configuration files
 	loadedFile   = StateDir + "/loaded"   // the digest with which the servers run
 	serversFile  = StateDir + "/servers"  // locked by the process whose storage servers run
 	releasedFile = StateDir + "/released" // the agent has written its last files
+	versionFile  = "cluster-version"      // of the installed document; outside StateDir, so that it exposes an older copy of that
 	caFile       = TLSDir + "/ca.pem"
 	certFile     = TLSDir + "/node.pem"
 	membersFile  = TLSDir + "/members"
 )
+
+// Access says what the servers' user may do with a file.
+type Access int
+
+// The kinds of access.
+const (
+	Private Access = iota
+	Readable
+	Writable
+)
+
+// ServersAccess returns the access that the servers have to the agent's files, by their names in a Dir. The rest of StateDir is Private.
+func ServersAccess() map[string]Access {
+	return map[string]Access{
+		identityFile: Readable, wantedFile: Readable, consoleFile: Readable, releasedFile: Readable, versionFile: Readable,
+		caFile: Readable, certFile: Readable, membersFile: Readable, loadedFile: Writable, serversFile: Writable,
+	}
+}
 
 // maxDocument limits the size of a document.
 const maxDocument = 1 << 30
@@ -72,31 +91,61 @@ type identity struct {
 	ID uint64 `json:"id"`
 	// IP is kept here too, because the node may have left the document.
 	IP string `json:"ip"`
+	// Retired means that the agent's state has gone backwards, and that it must not use the ID again.
+	Retired bool `json:"retired,omitempty"`
 }
 
 // ErrNotMember is returned for a directory that belongs to no managed cluster.
 var ErrNotMember = errors.New(`this machine is not in a managed cluster; run "apus cluster init" or "apus cluster join"`)
 
-func (d Dir) read(fsys host.FS) (id identity, doc *cluster.Document, err error) {
+func (d Dir) readIdentity(fsys host.FS) (id identity, err error) {
 	text, err := host.ReadFile(fsys, d.file(identityFile), 1<<10)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return id, nil, fmt.Errorf("%s: %w", d, ErrNotMember)
-	case errors.Is(err, fs.ErrPermission):
-		return id, nil, fmt.Errorf("%w; run the command as root", err)
-	case err == nil:
+	if errors.Is(err, fs.ErrNotExist) {
+		return id, fmt.Errorf("%s: %w", d, ErrNotMember)
+	} else if err == nil {
 		err = json.Unmarshal(text, &id)
 	}
-	if err == nil {
-		text, err = host.ReadFile(fsys, d.file(documentFile), maxDocument)
+	return id, d.explain(err)
+}
+
+func (d Dir) writeIdentity(fsys host.FS, id identity) error {
+	text, _ := json.Marshal(id) // it cannot fail
+	return host.ReplaceSecret(fsys, d.file(identityFile), text)
+}
+
+// read returns the node's identity and its document, which may lack the builder files.
+func (d Dir) read(fsys host.FS) (id identity, doc *cluster.Document, err error) {
+	if id, err = d.readIdentity(fsys); err != nil {
+		return id, nil, err
 	}
+	text, err := host.ReadFile(fsys, d.file(documentFile), maxDocument)
 	if err == nil {
 		doc, err = cluster.Decode(text)
 	}
-	if err != nil {
-		return id, nil, fmt.Errorf("cannot read %s: %w", d.file(StateDir), err)
+	return id, doc, d.explain(err)
+}
+
+func (d Dir) explain(err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%w; run the command as root", err)
+	} else if err != nil {
+		return fmt.Errorf("cannot read %s: %w", d.file(StateDir), err)
 	}
-	return id, doc, nil
+	return nil
+}
+
+// versionOf returns the content of versionFile.
+func versionOf(doc *cluster.Document) []byte { return fmt.Appendln(nil, doc.Stamp(), doc.Version) }
+
+// checkVersion returns consensus.ErrStateLost if the installed files are of a later document, or of another lineage.
+func (d Dir) checkVersion(fsys host.FS, doc *cluster.Document) error {
+	var stamp string
+	var version uint64
+	_, _ = fmt.Sscan(d.text(fsys, versionFile), &stamp, &version) // release 0.4 does not write it
+	if stamp != "" && (stamp != doc.Stamp() || version > doc.Version) {
+		return fmt.Errorf("%w: %s is older than the files beside it", consensus.ErrStateLost, d.file(StateDir))
+	}
+	return nil
 }
 
 // IsMember reports whether the directory has the state of an agent.
@@ -128,66 +177,62 @@ func (d Dir) IsReleased(fsys host.FS) bool {
 	return err == nil
 }
 
-// NewNode returns a node with a new ID, and its key. A machine that has one from an earlier agent keeps it, because its servers may be using it.
-func (d Dir) NewNode(fsys host.FS, n cluster.Node) (cluster.Node, ed25519.PrivateKey) {
-	key, err := d.readKey(fsys)
-	if err != nil {
-		key = cluster.NewKey()
-	}
-	n.ID, n.Key = 1+mrand.Uint64N(1<<52), cluster.Fingerprint(key) // JSON tools keep 53 bits
-	return n, key
-}
-
-func (d Dir) readKey(fsys host.FS) (ed25519.PrivateKey, error) {
-	pair, err := tlsconfig.LoadPair(fsys, d.file(certFile), d.file(certFile))
-	if err != nil {
-		return nil, err
-	}
-	key, ok := pair.PrivateKey.(ed25519.PrivateKey)
-	if !ok {
-		return nil, fmt.Errorf("%s is not an Ed25519 key", d.file(certFile))
-	}
-	return key, nil
-}
-
 // Trust returns the CA's certificate and the members file that a machine has from before, or "".
 func (d Dir) Trust(fsys host.FS) (ca, members string) {
 	return d.text(fsys, caFile), d.text(fsys, membersFile)
 }
 
 // Found makes a directory that of the first node of a cluster. doc has no version yet.
-func (d Dir) Found(h *host.Host, doc *cluster.Document, self uint64, key ed25519.PrivateKey, what string) error {
-	doc.Format, doc.Version = cluster.Format, 1
+func (d Dir) Found(h *host.Host, doc *cluster.Document, self uint64, keys Keys, what string) error {
+	if err := doc.Begin(h.Clock.Now()); err != nil {
+		return err
+	}
 	doc.Record(cluster.Change{ID: rand.Text(), At: h.Clock.Now().UTC(), By: doc.Member(self).Name, What: what})
 	if err := doc.Validate(); err != nil {
 		return err
 	}
-	return d.create(h, doc, self, key, consensus.Value{Version: doc.Version, Data: doc.Encode()})
+	return d.create(h, doc, self, keys, consensus.Value{Version: doc.Version, Data: doc.Encode()})
 }
 
-func (d Dir) create(h *host.Host, doc *cluster.Document, self uint64, key ed25519.PrivateKey, first consensus.Value) error {
+func (d Dir) create(h *host.Host, doc *cluster.Document, self uint64, keys Keys, first consensus.Value) error {
 	n := doc.Member(self)
 	if n == nil {
 		return errors.New("the cluster's document lacks this machine")
 	}
-	id, _ := json.Marshal(identity{self, n.IP}) // it cannot fail
 	for _, step := range []func() error{
 		func() error { return h.FS.MkdirAll(string(d), 0o755) },
-		func() error { return h.FS.RemoveAll(d.file(StateDir)) }, // of an attempt that was interrupted
+		func() error {
+			return errors.Join(h.FS.RemoveAll(d.file(StateDir)), h.FS.RemoveAll(d.file(versionFile)))
+		}, // of an earlier attempt or cluster
 		func() error {
 			return errors.Join(h.FS.MkdirAll(d.file(StateDir), 0o750), h.FS.MkdirAll(d.file(TLSDir), 0o750))
 		},
 		func() error { return syncPath(h.FS, string(d)) },
-		func() error { return d.installTLS(h, doc, n, key) },
-		func() error { return consensus.Bootstrap(h.FS, d.file(raftFile), self, first) },
-		func() error { return host.ReplaceSecret(h.FS, d.file(documentFile), doc.Encode()) },
-		func() error { return host.ReplaceSecret(h.FS, d.file(identityFile), id) },
+		func() error { return d.installTLS(h, doc, n, keys.Servers) },
+		func() error { return d.writeAgentKey(h.FS, keys.Agent) },
 	} {
 		if err := step(); err != nil {
 			return err
 		}
 	}
-	return nil
+	return d.begin(h.FS, doc, self, first)
+}
+
+// begin writes the state of an agent with a new ID, which a committed document names.
+func (d Dir) begin(fsys host.FS, doc *cluster.Document, self uint64, first consensus.Value) error {
+	builders, err := openBuilders(fsys, d)
+	for _, step := range []func() error{
+		func() error { return builders.putAll(doc, true) },
+		func() error { return consensus.Bootstrap(fsys, d.file(raftFile), self, first) },
+		func() error { return host.ReplacePrivate(fsys, d.file(documentFile), doc.Encode()) },
+		func() error { return d.put(fsys, versionFile, versionOf(doc)) },
+		func() error { return d.writeIdentity(fsys, identity{ID: self, IP: doc.Member(self).IP}) },
+	} {
+		if err == nil {
+			err = step()
+		}
+	}
+	return err
 }
 
 // syncPath syncs a directory and all above it, any of which may be new.
@@ -217,7 +262,7 @@ func (d Dir) Reset(fsys host.FS, keepFiles bool) error {
 	if generated {
 		own = append(own, cluster.SwiftConf)
 	}
-	for _, name := range append(own, identityFile, StateDir) {
+	for _, name := range append(own, identityFile, StateDir, versionFile) {
 		if err == nil {
 			err = fsys.RemoveAll(d.file(name))
 		}
@@ -231,7 +276,7 @@ func (d Dir) isGenerated(fsys host.FS, name string) bool {
 }
 
 func (d Dir) lock(fsys host.FS) (host.File, error) {
-	f, err := host.TryLockFile(fsys, d.file(lockFile), host.ReadWrite|host.Create, 0o640)
+	f, err := host.TryLockFile(fsys, d.file(lockFile), host.ReadWrite|host.Create, 0o600)
 	if errors.Is(err, host.ErrWouldBlock) {
 		return nil, fmt.Errorf("an agent is running for %s; stop it first", d)
 	}
@@ -253,7 +298,13 @@ func (d Dir) SetLoaded(fsys host.FS, wanted string) error {
 	if d.has(fsys, loadedFile, []byte(wanted)) {
 		return nil
 	}
-	return host.ReplaceFile(fsys, d.file(loadedFile), []byte(wanted))
+	// The servers may not create files here. They repeat the call, so the content need not be durable.
+	f, err := fsys.OpenFile(d.file(loadedFile), host.ReadWrite|host.Create, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write([]byte(wanted))
+	return errors.Join(err, f.Truncate(int64(len(wanted))), f.Close())
 }
 
 func (d Dir) text(fsys host.FS, name string) string {

@@ -1,16 +1,16 @@
 // Package consensus keeps one value on a set of nodes, and changes it by compare-and-swap. It uses etcd's raft.
 //
-// Each entry of the log holds a whole value with its version, and takes effect only if that is the next version. A
-// snapshot follows every entry, so the log stays empty and the state of a node is one file. Up to five nodes vote;
-// the others are learners.
+// Each entry of the log holds a whole value with its version, and takes effect only if the conditions of its
+// [Proposal] hold when it is applied. A snapshot follows every entry, so the log stays empty and the state of a node
+// is one file. Up to five nodes vote; the others are learners.
 package consensus
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,32 +29,18 @@ const (
 	electionTicks  = 10
 )
 
-// Value is a version of the replicated value. Version 0 has no data.
-type Value struct {
-	Version uint64
-	Data    []byte
-}
-
-func (v Value) encode() []byte {
-	return append(binary.BigEndian.AppendUint64(nil, v.Version), v.Data...)
-}
-
-func decodeValue(raw []byte) Value {
-	if len(raw) < 8 {
-		return Value{}
-	}
-	return Value{binary.BigEndian.Uint64(raw), raw[8:]}
-}
-
 // Config connects a node to its environment.
 type Config struct {
 	ID uint64
 	// File holds the node's state; see Bootstrap.
 	File string
 	// Send delivers a message to the Receive of another node.
-	Send func(ctx context.Context, to uint64, message []byte) error
-	// Commit is called with each new value, once it is durable. It must not block.
-	Commit func(Value)
+	Send func(ctx context.Context, to uint64, message Message) error
+	// Admit is called with the sender of each message and the data of the values in it, before the node stores or
+	// acknowledges them. An error drops the message.
+	Admit func(ctx context.Context, from uint64, data [][]byte) error
+	// Commit is called with each new version or fence, once it is durable. It must not wait for other nodes. An error ends Run.
+	Commit func(Value) error
 	// Members returns the nodes that a value names. It must not block.
 	Members func(Value) []Member
 }
@@ -63,6 +49,8 @@ type Config struct {
 type Status struct {
 	Leader uint64 // 0 if there is none
 	Voters []uint64
+	// Round increases when a proposal may have been lost: the leader has changed, or could not be reached.
+	Round uint64
 }
 
 // Node is one member of the group. Run owns its state, and the other methods pass work to it.
@@ -71,6 +59,9 @@ type Node struct {
 	host   *host.Host
 	work   chan func()
 	status atomic.Pointer[Status]
+	// stopped is closed by stop.
+	stopped chan struct{}
+	stop    func()
 
 	raft    *raft.RawNode
 	storage *raft.MemoryStorage
@@ -79,57 +70,83 @@ type Node struct {
 	members []Member
 	peers   map[uint64]*peer
 	senders panics.WaitGroup
+	reads   []waitingRead
+	// floors has, for other nodes, an index that their logs are known to have reached.
+	floors map[uint64]uint64
+	// round is Status.Round, and term the term in which it has last been updated.
+	round, term uint64
+	// failure ends Run.
+	failure error
 }
 
-// Open reads the state of a node.
-func Open(h *host.Host, cfg Config) (*Node, error) {
-	storage, err := load(h.FS, cfg.File)
-	if err != nil {
-		return nil, err
+// New returns a node. Its methods wait until Run or Stop is called.
+func New(h *host.Host, cfg Config) *Node {
+	n := &Node{cfg: cfg, host: h, work: make(chan func()), stopped: make(chan struct{}), peers: map[uint64]*peer{}, floors: map[uint64]uint64{}}
+	n.stop = sync.OnceFunc(func() { close(n.stopped) })
+	n.status.Store(&Status{})
+	return n
+}
+
+// Stop makes the methods of a node fail that does not run, and never will.
+func (n *Node) Stop() {
+	n.status.Store(&Status{})
+	n.stop()
+}
+
+func (n *Node) open() (err error) {
+	if n.storage, err = load(n.host.FS, n.cfg.File); err != nil {
+		return err
 	}
-	n := &Node{cfg: cfg, host: h, work: make(chan func()), storage: storage, peers: map[uint64]*peer{}}
-	snapshot, err := storage.Snapshot()
+	snapshot, err := n.storage.Snapshot()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	n.restore(snapshot)
-	n.status.Store(&Status{Voters: n.conf.GetVoters()})
 	n.raft, err = raft.NewRawNode(&raft.Config{
-		ID: cfg.ID, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: storage, Applied: snapshot.GetMetadata().GetIndex(),
+		ID: n.cfg.ID, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: n.storage, Applied: snapshot.GetMetadata().GetIndex(),
 		MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 4, MaxUncommittedEntriesSize: 64 << 20,
-		CheckQuorum: true, PreVote: true, StepDownOnRemoval: true, Logger: logger{h.Log},
+		CheckQuorum: true, PreVote: true, StepDownOnRemoval: true, Logger: logger{n.host.Log},
 	})
-	return n, err
+	if err != nil {
+		return err
+	}
+	return n.publish()
 }
 
 func (n *Node) restore(s *raftpb.Snapshot) {
-	n.conf, n.value = s.GetMetadata().GetConfState(), decodeValue(s.GetData())
+	p, _ := decode(s.GetData()) // a node that waits for its first leader has none
+	n.conf, n.value = s.GetMetadata().GetConfState(), p.Value
 }
 
 // Status returns the node's current view.
 func (n *Node) Status() Status { return *n.status.Load() }
 
-// Run takes part in the group until ctx ends. It returns an error if it cannot save its state.
+// Run takes part in the group until ctx ends. It returns an error if it cannot save its state, and
+// ErrStateLost or ErrDiverged if it must not go on.
 func (n *Node) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer n.senders.Wait()
 	defer cancel()
-	n.publish()
+	defer n.Stop()
+	if err := n.open(); err != nil {
+		return err
+	}
 	if slices.Equal(n.conf.GetVoters(), []uint64{n.cfg.ID}) {
 		_ = n.raft.Campaign() // otherwise the election timeout does
 	}
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
-	for {
+	for n.failure == nil {
 		for n.raft.HasReady() {
 			if err := n.advance(ctx, n.raft.Ready()); err != nil {
-				return fmt.Errorf("cannot save %s: %w", n.cfg.File, err)
+				return err
 			}
 		}
-		n.status.Store(&Status{Leader: n.raft.BasicStatus().Lead, Voters: n.conf.GetVoters()})
+		n.updateStatus()
 		select {
 		case <-ticker.C:
 			n.raft.Tick()
+			n.raiseFloors()
 			n.adjustMembers()
 		case do := <-n.work:
 			do()
@@ -137,11 +154,20 @@ func (n *Node) Run(ctx context.Context) error {
 			return nil
 		}
 	}
+	return n.failure
+}
+
+func (n *Node) updateStatus() {
+	now := n.raft.BasicStatus()
+	if now.Lead != n.Status().Leader || now.GetTerm() != n.term {
+		n.round, n.term = n.round+1, now.GetTerm()
+	}
+	n.status.Store(&Status{Leader: now.Lead, Voters: n.conf.GetVoters(), Round: n.round})
 }
 
 // advance applies and saves what raft has decided, and only then lets anyone know.
 func (n *Node) advance(ctx context.Context, rd raft.Ready) error {
-	before, hasSnapshot := n.value.Version, !raft.IsEmptySnap(rd.Snapshot)
+	before, hasSnapshot := n.value, !raft.IsEmptySnap(rd.Snapshot)
 	if hasSnapshot {
 		if err := n.storage.ApplySnapshot(rd.Snapshot); err != nil {
 			return err
@@ -156,23 +182,31 @@ func (n *Node) advance(ctx context.Context, rd raft.Ready) error {
 		err = save(n.host.FS, n.cfg.File, n.storage)
 	}
 	if err != nil {
+		return fmt.Errorf("cannot save %s: %w", n.cfg.File, err)
+	}
+	err = assert.Check(n.value.Version >= before.Version && n.value.Fence >= before.Fence,
+		"the version and the fence of the replicated value never decrease", before.Version, before.Fence, n.value.Version, n.value.Fence)
+	if err == nil && (n.value.Version > before.Version || n.value.Fence > before.Fence) {
+		err = n.publish()
+	}
+	if err != nil {
 		return err
 	}
-	if assert.That(n.value.Version >= before, "the version of the replicated value never decreases", before, n.value.Version); n.value.Version > before {
-		n.publish()
-	}
 	n.raft.Advance(rd)
+	n.finishReads(rd.ReadStates)
 	for _, m := range rd.Messages {
 		n.send(ctx, m)
 	}
 	return nil
 }
 
-func (n *Node) publish() {
-	if n.value.Version > 0 {
-		n.cfg.Commit(n.value)
-		n.members = n.cfg.Members(n.value)
+func (n *Node) publish() error {
+	if n.value.Version == 0 {
+		return nil
 	}
+	err := n.cfg.Commit(n.value)
+	n.members = n.cfg.Members(n.value)
+	return err
 }
 
 func (n *Node) apply(entries []*raftpb.Entry) error {
@@ -186,8 +220,9 @@ func (n *Node) apply(entries []*raftpb.Entry) error {
 				return err
 			}
 			n.conf = n.raft.ApplyConfChange(&change)
-		} else if v := decodeValue(e.GetData()); v.Version == n.value.Version+1 {
-			n.value = v
+			assert.That(len(n.conf.GetVotersOutgoing()) == 0, "the voters change one at a time", n.conf)
+		} else if p, ok := decode(e.GetData()); ok {
+			n.value = n.value.after(p, n.conf.GetVoters())
 		}
 	}
 	last := entries[len(entries)-1].GetIndex()
@@ -195,36 +230,4 @@ func (n *Node) apply(entries []*raftpb.Entry) error {
 		return err
 	}
 	return n.storage.Compact(last)
-}
-
-// do runs a function in Run, and returns its error.
-func (n *Node) do(ctx context.Context, f func() error) error {
-	done := make(chan error, 1)
-	select {
-	case n.work <- func() { done <- f() }:
-		return <-done
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// ErrNoLeader is returned by Propose if the proposal has certainly been dropped.
-var ErrNoLeader = raft.ErrProposalDropped
-
-// Propose asks for v to become the value. That happens at most once, and only while the version is the one before.
-// A proposal can be lost, so the caller repeats it until Config.Commit reports that version.
-func (n *Node) Propose(ctx context.Context, v Value) error {
-	return n.do(ctx, func() error { return n.raft.Propose(v.encode()) })
-}
-
-// Receive takes a message from another node.
-func (n *Node) Receive(ctx context.Context, message []byte) error {
-	var m raftpb.Message
-	if err := proto.Unmarshal(message, &m); err != nil {
-		return err
-	}
-	if m.GetTo() != n.cfg.ID { // it is for an earlier agent at this address
-		return fmt.Errorf("the message is for node %x, and this is %x", m.GetTo(), n.cfg.ID)
-	}
-	return n.do(ctx, func() error { return n.raft.Step(&m) })
 }

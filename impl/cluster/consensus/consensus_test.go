@@ -11,7 +11,7 @@ import (
 	"apus/impl/host/real"
 )
 
-// The simulator's scenario "managed" tests the protocol.
+// The simulator and the tests of package clustercmd run the protocol.
 
 func TestNextChangeOfTheGroup(t *testing.T) {
 	ids := func(digits string) (all []uint64) {
@@ -60,12 +60,13 @@ func TestNextChangeOfTheGroup(t *testing.T) {
 
 func TestDamagedStateIsRefused(t *testing.T) {
 	fsys := memory.New(1<<20, real.Clock{})
-	require.NoError(t, Bootstrap(fsys, "/raft", 7, Value{1, []byte("first")}))
+	require.NoError(t, Bootstrap(fsys, "/raft", 7, Value{Version: 1, Data: []byte("first")}))
 	s, err := load(fsys, "/raft")
 	require.NoError(t, err)
 	snapshot, err := s.Snapshot()
 	require.NoError(t, err)
-	require.Equal(t, Value{1, []byte("first")}, decodeValue(snapshot.GetData()))
+	first, _ := decode(snapshot.GetData())
+	require.Equal(t, Value{Version: 1, Data: []byte("first")}, first.Value)
 
 	good, err := host.ReadFile(fsys, "/raft", maxFile)
 	require.NoError(t, err)

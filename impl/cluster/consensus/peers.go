@@ -18,9 +18,16 @@ type peer struct {
 	stop  context.CancelFunc
 }
 
+// Message is what one node sends to another.
+type Message struct {
+	Raft []byte
+	// Floor is an index that the receiver's log has had, as far as the sender knows.
+	Floor uint64
+}
+
 type outgoing struct {
-	message    []byte
-	isSnapshot bool
+	message Message
+	kind    raftpb.MessageType
 }
 
 func (n *Node) send(ctx context.Context, m *raftpb.Message) {
@@ -33,7 +40,7 @@ func (n *Node) send(ctx context.Context, m *raftpb.Message) {
 		n.senders.Go(func() { n.deliver(ctx, to, p) })
 	}
 	raw, err := proto.Marshal(m)
-	out := outgoing{raw, m.GetType() == raftpb.MsgSnap}
+	out := outgoing{Message{raw, n.floors[to]}, m.GetType()}
 	if err == nil && len(p.queue) < queueLength {
 		p.queue <- out
 	} else {
@@ -45,7 +52,7 @@ func (n *Node) deliver(ctx context.Context, to uint64, p *peer) {
 	for {
 		select {
 		case out := <-p.queue:
-			if err := n.cfg.Send(ctx, to, out.message); err != nil || out.isSnapshot {
+			if err := n.cfg.Send(ctx, to, out.message); err != nil || out.kind == raftpb.MsgSnap {
 				_ = n.do(ctx, func() error { n.report(to, out, err == nil); return nil }) // it fails only when ctx ends
 			}
 		case <-ctx.Done():
@@ -61,7 +68,9 @@ func (n *Node) report(to uint64, out outgoing, delivered bool) {
 		status = raft.SnapshotFailure
 		n.raft.ReportUnreachable(to)
 	}
-	if out.isSnapshot {
+	if out.kind == raftpb.MsgProp {
+		n.round++
+	} else if out.kind == raftpb.MsgSnap {
 		n.raft.ReportSnapshot(to, status)
 	}
 }

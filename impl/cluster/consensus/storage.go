@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
 	"log/slog"
 	"math"
 	"path"
@@ -35,7 +36,8 @@ func Bootstrap(fsys host.FS, file string, id uint64, first Value) error {
 	return save(fsys, file, s)
 }
 
-func save(fsys host.FS, file string, s *raft.MemoryStorage) error {
+// contents returns all that a storage holds.
+func contents(s *raft.MemoryStorage) (*raftpb.Message, error) {
 	hard, _, _ := s.InitialState() // these methods never fail
 	snapshot, _ := s.Snapshot()
 	first, _ := s.FirstIndex()
@@ -43,15 +45,21 @@ func save(fsys host.FS, file string, s *raft.MemoryStorage) error {
 	m := &raftpb.Message{Term: new(hard.GetTerm()), Vote: new(hard.GetVote()), Commit: new(hard.GetCommit()), Snapshot: snapshot}
 	var err error
 	if first <= last {
-		if m.Entries, err = s.Entries(first, last+1, math.MaxUint64); err != nil {
-			return err
-		}
+		m.Entries, err = s.Entries(first, last+1, math.MaxUint64)
+	}
+	return m, err
+}
+
+func save(fsys host.FS, file string, s *raft.MemoryStorage) error {
+	m, err := contents(s)
+	if err != nil {
+		return err
 	}
 	raw, err := proto.Marshal(m)
 	if err != nil {
 		return err
 	}
-	return host.ReplaceSecret(fsys, file, binary.BigEndian.AppendUint32(raw, crc32.ChecksumIEEE(raw)))
+	return host.ReplacePrivate(fsys, file, binary.BigEndian.AppendUint32(raw, crc32.ChecksumIEEE(raw)))
 }
 
 func load(fsys host.FS, file string) (*raft.MemoryStorage, error) {
@@ -59,13 +67,15 @@ func load(fsys host.FS, file string) (*raft.MemoryStorage, error) {
 	if err == nil { // the last process may have ended between its rename and its sync
 		err = fsys.SyncDir(path.Dir(file))
 	}
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: %w", ErrStateLost, err)
+	} else if err != nil {
 		return nil, err
 	}
 	var m raftpb.Message
 	end := len(raw) - crc32.Size
 	if end < 0 || crc32.ChecksumIEEE(raw[:end]) != binary.BigEndian.Uint32(raw[end:]) || proto.Unmarshal(raw[:end], &m) != nil {
-		return nil, fmt.Errorf("%s is damaged", file)
+		return nil, fmt.Errorf("%w: %s is damaged", ErrStateLost, file)
 	}
 	s := raft.NewMemoryStorage()
 	if !raft.IsEmptySnap(m.Snapshot) {

@@ -29,8 +29,16 @@ type System interface {
 	Start(ctx context.Context, dir string, servers bool) (bool, error)
 	// Stop is the inverse of Start.
 	Stop(ctx context.Context, dir string, servers bool) error
-	// BecomeOwner switches a process that runs as root to the owner of a directory.
+	// BecomeOwner switches a process that runs as root to the user as which the agent of a directory runs.
 	BecomeOwner(dir string) error
+}
+
+// Separator is an optional interface for a System that runs the agent and the servers as different users.
+type Separator interface {
+	// Protect gives the directory of a node to the agent's user, and leaves the servers what agent.ServersAccess says.
+	Protect(dir string) error
+	// AgentFS returns the file system of a process that has called BecomeOwner. It can inspect the servers' disks and read their files.
+	AgentFS(host.FS) host.FS
 }
 
 // command is a subcommand.
@@ -169,6 +177,10 @@ func (s *session) agentCommand(*pflag.FlagSet) action {
 		} else if err := s.sys.BecomeOwner(string(s.dir)); err != nil {
 			return err
 		}
-		return agent.Run(ctx, s.host, agent.Config{Dir: s.dir, Release: s.sys.Release(), Query: healthreport.QueryRing})
+		h := *s.host
+		if sys, ok := s.sys.(Separator); ok {
+			h.FS = sys.AgentFS(h.FS)
+		}
+		return agent.Run(ctx, &h, agent.Config{Dir: s.dir, Release: s.sys.Release(), Query: healthreport.QueryRing, Console: Console(&h, s.dir)})
 	}
 }

@@ -215,7 +215,7 @@ func (s *session) saveReplacedFiles(m *machine) error {
 
 func (s *session) exportCommand(*pflag.FlagSet) action {
 	return s.withClient(func(ctx context.Context, c *agent.Client, args []string) error {
-		doc, dir := s.document(ctx, c), s.std.Abs(args[0])
+		doc, dir := s.document(ctx, c, agent.Current), s.std.Abs(args[0])
 		if !doc.Built() {
 			return errors.New("the cluster has no rings yet")
 		} else if entries, _ := s.host.FS.ReadDir(dir); len(entries) > 0 { // it need not exist
@@ -247,14 +247,23 @@ func (s *session) writeBuilders(doc *cluster.Document, dir string) error {
 	return err
 }
 
-// document returns the newest document, or the one on the disk if no agent responds.
-func (s *session) document(ctx context.Context, c *agent.Client) *cluster.Document {
-	doc, _, err := c.Document(ctx)
-	if err != nil {
-		fmt.Fprintf(s.std.Err, "warning: %v; using version %d from this machine's disk\n", err, c.Installed.Version)
+// document returns the newest document, or the one on the disk if no agent responds. It warns if that has less than the wanted freshness.
+func (s *session) document(ctx context.Context, c *agent.Client, want agent.Freshness) *cluster.Document {
+	r, err := c.Read(ctx, want)
+	switch {
+	case err != nil:
+		fmt.Fprintf(s.std.Err, "warning: %v; using version %d from this machine's disk, which may be out of date\n", err, c.Installed.Version)
 		return c.Installed
+	case r.Freshness == agent.Stale:
+		fmt.Fprintf(s.std.Err, "warning: %s\n", staleWarning(r))
+	case r.Freshness < want:
+		fmt.Fprintln(s.std.Err, "warning: a change that the agents have not confirmed may yet take effect")
 	}
-	return doc
+	return r.Document
+}
+
+func staleWarning(r *agent.Reading) string {
+	return fmt.Sprintf("no majority of the agents has confirmed version %d, which %s has; it may be out of date", r.Version, r.Via.Name)
 }
 
 func (s *session) releaseCommand(f *pflag.FlagSet) action {
@@ -295,6 +304,8 @@ func (s *session) resetCommand(f *pflag.FlagSet) action {
 			return err
 		} else if err := s.dir.Reset(s.host.FS, keepsServers); err != nil {
 			return err
+		} else if err := s.sys.Grant(string(s.dir)); err != nil { // it has been the agent's
+			return err
 		}
 		s.printf("This machine is no longer in a managed cluster. Its disks are as they were.\n")
 		return nil
@@ -310,7 +321,7 @@ func (s *session) checkReset(ctx context.Context) (keepsServers bool, err error)
 	defer c.Close()
 	self := c.Self(c.Installed)
 	switch {
-	case self == nil, c.IsLockedOut(ctx):
+	case self == nil, errors.Is(c.Standing(ctx), agent.ErrExcluded):
 		return self != nil && self.OwnConfig, nil
 	case s.dir.IsReleased(s.host.FS):
 		return true, nil

@@ -21,7 +21,7 @@ import (
 
 func (s *session) configCommand(*pflag.FlagSet) action {
 	return s.withClient(func(ctx context.Context, c *agent.Client, args []string) error {
-		doc := s.document(ctx, c)
+		doc := s.document(ctx, c, agent.Current)
 		if len(args) == 0 {
 			s.printf("%s\n", strings.Join(doc.FileNames(), "\n"))
 			return nil
@@ -190,7 +190,7 @@ func (s *session) historyCommand(*pflag.FlagSet) action {
 	return s.withClient(func(ctx context.Context, c *agent.Client, _ []string) error {
 		t := tabwriter.NewWriter(s.std.Out, 0, 8, 2, ' ', 0)
 		fmt.Fprintln(t, "VERSION\tTIME\tBY\tCHANGE")
-		for _, change := range slices.Backward(s.document(ctx, c).History) {
+		for _, change := range slices.Backward(s.document(ctx, c, agent.Final).History) {
 			fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", change.Version, change.At.Format(time.RFC3339), change.By, change.What)
 		}
 		return t.Flush()

@@ -205,20 +205,12 @@ func endpoint(doc *cluster.Document, n *cluster.Node) string {
 	return map[bool]string{false: "http://", true: "https://"}[doc.HasTLS()] + net.JoinHostPort(n.IP, strconv.Itoa(doc.Port("proxy")))
 }
 
-// start gives the node's files and disks to the servers' user, and starts its processes.
+// start gives the node's files and disks to their users, and starts its processes.
 func (s *session) start(ctx context.Context, m *machine, n *cluster.Node) error {
-	var names []string
-	for _, sub := range []string{agent.StateDir, agent.TLSDir} {
-		entries, err := s.host.FS.ReadDir(path.Join(string(s.dir), sub))
-		if err != nil {
-			return err
-		}
-		for _, e := range entries {
-			names = append(names, path.Join(sub, e.Name()))
-		}
-		names = append(names, sub)
+	started, err := false, s.saveReplacedFiles(m)
+	if sys, ok := s.sys.(Separator); ok && err == nil {
+		err = sys.Protect(string(s.dir))
 	}
-	started, err := false, cmp.Or(s.saveReplacedFiles(m), s.sys.Grant(string(s.dir), names...))
 	for _, d := range n.Disks {
 		if disk := path.Join(n.Root, d.Name); err == nil && !n.OwnConfig && s.exists(disk) {
 			err = s.sys.Grant(disk)

@@ -112,9 +112,12 @@ func (st *Status) format(asJSON, oneLine, verbose bool) string {
 // gather asks the agents and the storage servers.
 func (s *session) gather(ctx context.Context, c *agent.Client) *Status {
 	st := &Status{Problems: []string{}, Warnings: []string{}, Capacity: []health.Capacity{}}
-	doc, _, err := c.Document(ctx)
+	doc := c.Installed
+	r, err := c.Read(ctx, agent.Current)
 	if err != nil {
-		doc, st.Problems = c.Installed, append(st.Problems, err.Error())
+		st.Problems = append(st.Problems, err.Error())
+	} else if doc = r.Document; r.Freshness == agent.Stale && !doc.Released {
+		st.Problems = append(st.Problems, staleWarning(r))
 	}
 	c.Installed = doc // it has the addresses for the next turn
 	statuses, failures := c.Statuses(ctx, doc)
@@ -122,8 +125,10 @@ func (s *session) gather(ctx context.Context, c *agent.Client) *Status {
 	if st.Settled, err = reconcile.Idle(doc); err != nil {
 		st.Problems = append(st.Problems, err.Error())
 	}
-	if len(statuses) <= 1 && len(failures) > 0 && c.IsLockedOut(ctx) {
-		st.Problems = append(st.Problems, `the other machines refuse this one, so it has been removed; "apus cluster reset" erases its state`)
+	if len(failures) > 0 {
+		if err := c.Explain(ctx, doc, statuses, failures); err != nil {
+			st.Problems = append(st.Problems, err.Error())
+		}
 	}
 	st.addMachines(doc, statuses, failures)
 	if doc.Built() {
