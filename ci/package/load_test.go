@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
@@ -109,6 +110,25 @@ func (l *load) awaitWrites(n int64) {
 		}
 		return nil
 	})
+}
+
+// requireService reads objects and writes new ones, for some time and at least a hundred times. No read may fail, and no write
+// after one retry. The load must have ended.
+func (l *load) requireService(lasts time.Duration) {
+	l.t.Helper()
+	for i, begun := 0, time.Now(); i < 100 || time.Since(begun) < lasts; i++ {
+		m, name := l.through[i%len(l.through)], l.acknowledged[rand.IntN(len(l.acknowledged))]
+		got, err := l.request(m, "GET", "/"+name, "")
+		require.NoError(l.t, err, "GET %s", name)
+		require.Equal(l.t, content(name), got)
+
+		name = fmt.Sprint("later-", len(l.acknowledged))
+		if _, err = l.request(m, "PUT", "/"+name, content(name)); err != nil {
+			_, err = l.request(m, "PUT", "/"+name, content(name))
+		}
+		require.NoError(l.t, err, "PUT %s, repeated", name)
+		l.acknowledged = append(l.acknowledged, name)
+	}
 }
 
 // verify ends the load. There must be no anomaly, and every acknowledged object must be readable and listed.

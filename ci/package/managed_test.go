@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"apus/impl/ring"
 )
 
 var (
@@ -61,6 +63,7 @@ func TestManagedCluster(t *testing.T) {
 	}{
 		{"from the package to an upload", c.firstUpload},
 		{"refuse clients without a certificate", c.refuseStrangers},
+		{"keep the agent's secrets from the servers", c.separateUsers},
 		{"shorten the intervals, and start the load", c.speedUp},
 		{"upgrade the package", c.upgrade},
 		{"grow to five machines", c.grow},
@@ -72,6 +75,7 @@ func TestManagedCluster(t *testing.T) {
 		{"restart everything", c.restartAll},
 		{"check the data", func() { c.load.verify() }},
 		{"remove the package", c.removePackage},
+		{"lose a machine just after a ring step", c.loseDuringStep},
 	}
 	for i, step := range steps[:min(*maxSteps, len(steps))] {
 		t.Logf("=== step %d at %s: %s", i+1, time.Now().Format(time.TimeOnly), step.name)
@@ -208,8 +212,7 @@ func (c *managed) probe(m *store, port int, config *tls.Config) string {
 	if config != nil {
 		conn = tls.Client(conn, config)
 	}
-	path := map[bool]string{true: "/status", false: "/healthcheck"}[port == 6203]
-	_, _ = io.WriteString(conn, "GET "+path+" HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n") // a refusal may end either call
+	_, _ = io.WriteString(conn, "GET /healthcheck HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n") // a refusal may end either call
 	response, _ := io.ReadAll(conn)
 	return string(response)
 }
@@ -221,11 +224,13 @@ func (m *store) certificate() *tls.Config {
 	return &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{pair}}
 }
 
-// requireRefusal checks that the internal ports of some machines respond to a member, but not to a client.
+// requireRefusal checks that the storage servers of some machines respond to a member's servers, but not to a client. The agents respond to neither.
 func (c *managed) requireRefusal(client *tls.Config, machines []*store) {
 	c.t.Helper()
 	for _, m := range machines {
-		for port := 6200; port <= 6203; port++ {
+		require.Empty(c.t, c.probe(m, 6203, machines[0].certificate()), "the agent of %s", m.name)
+		require.Empty(c.t, c.probe(m, 6203, client), "the agent of %s", m.name)
+		for port := 6200; port <= 6202; port++ {
 			require.Contains(c.t, c.probe(m, port, machines[0].certificate()), "HTTP/1.1 200", "port %d of %s", port, m.name)
 			require.Empty(c.t, c.probe(m, port, client), "port %d of %s", port, m.name)
 		}
@@ -235,6 +240,25 @@ func (c *managed) requireRefusal(client *tls.Config, machines []*store) {
 func (c *managed) refuseStrangers() {
 	c.requireRefusal(nil, c.stores[:3])
 	c.requireRefusal(&tls.Config{InsecureSkipVerify: true}, c.stores[:3])
+}
+
+func (c *managed) separateUsers() {
+	m := c.stores[1]
+	status := m.run("cat", "/proc/"+m.mainPID("apus-agent")+"/status")
+	require.Regexp(c.t, `Uid:\s+`+strings.TrimSpace(m.run("id", "-u", "apus-agent"))+`\s`, status)
+	require.Regexp(c.t, `CapPrm:\s+0+\n`, status)
+	asServers := func(line string) string {
+		return m.sh("setpriv --reuid swift --regid swift --init-groups " + line + " 2>/dev/null; true")
+	}
+	require.Equal(c.t, "/etc/swift/tls/node.pem\n", asServers("grep -rl 'PRIVATE KEY' /etc/swift"))
+	require.ElementsMatch(c.t, []string{"console", "loaded", "node.json", "servers", "wanted"}, strings.Fields(asServers("find /etc/swift/cluster -type f -readable -printf '%f '")))
+	require.ElementsMatch(c.t, []string{"loaded", "servers"}, strings.Fields(asServers("find /etc/swift -writable -printf '%f '")))
+
+	m.plugIn("d9")
+	m.sh("chown swift: /srv/node/d9 && chmod 700 /srv/node/d9")
+	c.stores[0].sh("apus cluster add-disk store2:d9 --dry-run") // the agent probes it with the servers' rights
+	m.sh("umount /srv/node/d9 && rmdir /srv/node/d9")
+	require.NoError(c.t, os.Remove(filepath.Join(m.disks, "d9")))
 }
 
 func (c *managed) speedUp() {
@@ -357,4 +381,23 @@ func (c *managed) removePackage() {
 	require.FileExists(c.t, m.path("etc/swift/cluster/node.json"))
 	m.sh("dpkg -i /apus.deb")
 	m.settle()
+}
+
+// loseDuringStep adds a fourth machine, and cuts the power of another as soon as the rings have changed. That one stays down.
+func (c *managed) loseDuringStep() {
+	m, lost, fresh := c.stores[1], c.stores[4], c.stores[0] // the first machine has been drained and reset
+	fresh.sh("rm -rf /srv/node/d*/*")
+	digest := func(on *store) string { return on.run("sha256sum", "/etc/swift/object.ring.gz") }
+	before := digest(m)
+	fresh.sh(c.find(`apus cluster join .*`, m.sh("apus cluster token"))[0] + " --yes")
+	for _, on := range c.load.through {
+		require.Eventually(c.t, func() bool { return digest(on) != before }, changeTimeout, 200*time.Millisecond)
+	}
+	lost.powerOff()
+	c.load.requireService(2 * ring.ReloadInterval)
+
+	m.sh("apus cluster remove --failed store5 --yes")
+	m.settle()
+	m.requireMachines(c.stores[1], c.stores[2], fresh)
+	c.load.requireService(0)
 }

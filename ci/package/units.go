@@ -68,12 +68,11 @@ StartLimitIntervalSec=0
 
 [Service]
 Type=exec
-User=swift
-Group=swift
+# it starts as root, gives /etc/swift to the user apus-agent, and then runs as that user without capabilities
 ExecStart=%s/apus cluster agent
 Restart=always
 RestartSec=1
-CapabilityBoundingSet=
+CapabilityBoundingSet=CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_SETGID CAP_SETUID
 ` + hardening + `
 [Install]
 WantedBy=multi-user.target
@@ -220,7 +219,7 @@ func systemFiles(etc string) map[string]string {
 		lib = strings.TrimSuffix(etc, "/etc") + "/lib"
 	}
 	return map[string]string{
-		lib + "/sysusers.d/apus.conf": "u swift - \"Swift object storage\" /var/lib/swift\n",
+		lib + "/sysusers.d/apus.conf": "u swift - \"Swift object storage\" /var/lib/swift\nu apus-agent - \"apus cluster agent\"\n",
 		lib + "/tmpfiles.d/apus.conf": `d /etc/swift - - -
 d /srv/node 0755 swift swift
 d /run/swift 0755 swift swift

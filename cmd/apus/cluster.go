@@ -4,13 +4,9 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
-	"strconv"
-	"syscall"
 	"time"
 
 	"apus/cmd/internal/group"
@@ -20,7 +16,6 @@ import (
 	"apus/impl/cluster/agent"
 	"apus/impl/host"
 	"apus/impl/host/real"
-	"apus/impl/host/real/service"
 	"apus/impl/tools/clustercmd"
 )
 
@@ -37,41 +32,6 @@ var _ clustercmd.System = thisMachine{}
 
 func (thisMachine) Release() string  { return version.String() }
 func (thisMachine) HostName() string { return hostName() }
-
-func (thisMachine) Grant(dir string, names ...string) error {
-	u, err := user.Lookup(defaultUser)
-	if err != nil || os.Geteuid() != 0 { // the servers then run as whoever starts them
-		return nil
-	}
-	uid, err1 := strconv.Atoi(u.Uid)
-	gid, err2 := strconv.Atoi(u.Gid)
-	if err := errors.Join(err1, err2); err != nil {
-		return err
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	for _, name := range append(names, ".") {
-		if err == nil {
-			err = root.Lchown(name, uid, gid)
-		}
-	}
-	return err
-}
-
-func (thisMachine) BecomeOwner(dir string) error {
-	var st syscall.Stat_t
-	if err := syscall.Stat(dir, &st); err != nil || st.Uid == 0 || os.Geteuid() != 0 {
-		return err
-	}
-	u, err := user.LookupId(strconv.Itoa(int(st.Uid)))
-	if err != nil {
-		return fmt.Errorf("%s belongs to UID %d; run this command with that UID: %w", dir, st.Uid, err)
-	}
-	return service.DropPrivileges(u.Username)
-}
 
 func (thisMachine) Start(ctx context.Context, dir string, servers bool) (bool, error) {
 	if !hasUnits(ctx, dir) {
