@@ -35,7 +35,7 @@ type Client struct {
 	host *host.Host
 	dir  Dir
 	self identity
-	keys Keys
+	keys atomic.Pointer[Keys]
 	tls  *nodetls.Identity
 	http *backend.Client
 	// known is the newest committed document that the client has seen. It says which agents to accept, and may lack the builder files.
@@ -65,9 +65,10 @@ func newClient(h *host.Host, dir Dir, self identity, keys Keys, doc *cluster.Doc
 	if err != nil {
 		return nil, err
 	}
-	c, issuer := &Client{host: h, dir: dir, self: self, keys: keys, Installed: doc}, &certifier{clock: h.Clock, ca: ca}
+	c, issuer := &Client{host: h, dir: dir, self: self, Installed: doc}, &certifier{clock: h.Clock, ca: ca}
 	c.known.Store(doc)
-	c.tls = nodetls.Pinned(h, func() *tls.Certificate { return issuer.certificate(keys.presented(c.newest())) },
+	c.keys.Store(&keys)
+	c.tls = nodetls.Pinned(h, func() *tls.Certificate { return issuer.certificate(c.keys.Load().presented(c.newest())) },
 		func(key string) bool { return c.newest().AgentWithKey(key) != nil })
 	c.http = backend.New(c.tls.Net(), backend.Config{ConnTimeout: connTimeout, NodeTimeout: requestTimeout, IdleTimeout: 30 * time.Second, MaxIdlePerHost: 2, Log: h.Log})
 	return c, nil
@@ -85,7 +86,9 @@ func (c *Client) learn(doc *cluster.Document) {
 	}
 }
 
-func (c *Client) presentedKey() string { return cluster.Fingerprint(c.keys.presented(c.newest())) }
+func (c *Client) presentedKey() string {
+	return cluster.Fingerprint(c.keys.Load().presented(c.newest()))
+}
 
 // Self returns the client's own node in a document, or nil if it has been removed. Its key identifies it if it has got another ID.
 func (c *Client) Self(doc *cluster.Document) *cluster.Node {
@@ -235,6 +238,7 @@ type Reading struct {
 // Read returns the document of the first agent that responds and takes part in the consensus, beginning with the client's own.
 // It has less than the wanted freshness if that agent cannot reach a majority.
 func (c *Client) Read(ctx context.Context, want Freshness) (*Reading, error) {
+	c.followUpgrade()
 	known := c.newest()
 	self := c.Self(known)
 	if self == nil {
@@ -261,6 +265,19 @@ func (c *Client) Read(ctx context.Context, want Freshness) (*Reading, error) {
 		return nil, fmt.Errorf("%w (%w)", ErrNoAgent, first)
 	}
 	return nil, first
+}
+
+// followUpgrade reads the node's files again while the agents change their keys. They would refuse a command that has slept through that.
+func (c *Client) followUpgrade() {
+	if !c.newest().Upgrading() {
+		return
+	}
+	if _, doc, err := c.dir.read(c.host.FS); err == nil && doc.Lineage == c.newest().Lineage {
+		if keys, err := c.dir.readKeys(c.host.FS, doc); err == nil && c.keys.Load().Agent == nil {
+			c.keys.Store(&Keys{Servers: c.keys.Load().Servers, Agent: keys.Agent})
+		}
+		c.learn(doc)
+	}
 }
 
 func (c *Client) readFrom(ctx context.Context, n *cluster.Node, want Freshness) (r *Reading, abstains bool, err error) {

@@ -260,7 +260,9 @@ func (i *Inviter) send(ctx context.Context, app Application) (*Offer, error) {
 		return nil, err
 	}
 	text, err := exchange(ctx, i.http, &backend.Request{Method: http.MethodPost, Addr: address(i.token.Host, JoinPort), Path: "/join"}, body)
-	if errors.As(err, new(unreachable)) {
+	if failed := errors.As(err, new(unreachable)); failed && app.Commit {
+		return nil, fmt.Errorf("%w; it is unknown whether this machine has joined, so run the command again", i.explain(err))
+	} else if failed {
 		return nil, i.explain(err)
 	} else if err != nil {
 		return nil, err

@@ -1,10 +1,18 @@
 package consensus
 
 import (
+	"log/slog"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"apus/impl/host"
+	"apus/impl/host/memory"
+	"apus/impl/host/real"
+	"apus/impl/lib/panics"
 )
 
 func TestConditionsOfAProposal(t *testing.T) {
@@ -62,4 +70,15 @@ func TestMessagesThatProveALoss(t *testing.T) {
 	} {
 		assert.ErrorIs(t, l.check(c.m, c.floor), c.want, name)
 	}
+}
+
+func TestPanicReleasesTheCallers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &host.Host{FS: memory.New(1<<20, real.Clock{}), Log: slog.New(slog.DiscardHandler)}
+		require.NoError(t, Bootstrap(h.FS, "/raft", 1, Value{}))
+		n := New(h, Config{ID: 1, File: "/raft"})
+		go panics.Run(h.Log, "the test", func() { _ = n.Run(t.Context()) })
+		require.ErrorIs(t, n.do(t.Context(), func() error { panic(panics.Injected) }), errStopped)
+		require.ErrorIs(t, n.Sync(t.Context()), ErrNoLeader)
+	})
 }

@@ -385,8 +385,12 @@ func TestStateOfRelease04(t *testing.T) {
 		require.Equal(t, 1, all[0].document().Format, "s3 may still have the old release")
 		require.NoError(t, all[0].askWithServersKey(all[1]))
 
+		waiting := all[2].client() // as "status --wait" has
+		defer waiting.Close()
 		all[2].start()
 		s.requireAgreement(all)
+		_, err := waiting.Read(t.Context(), agent.Current)
+		require.NoError(t, err)
 		for _, b := range all {
 			doc := b.document()
 			require.False(t, doc.Upgrading())
