@@ -194,7 +194,7 @@ monitoring:
 	$(GO) test -count=1 ./ci/monitoring
 	APUS_PROMETHEUS=yes $(GO) test -count=1 -run TestAlert -v ./ci/e2e
 
-## upgrade: test a rolling upgrade under load from the commit FROM (227eb18, release 0.1) to this one
+## upgrade: test a rolling upgrade under load from the commit FROM (227eb18, release 0.1) to this one; FROM=f1b1cd7e adds a managed cluster
 upgrade:
 	ci/upgrade '$(FROM)'
 

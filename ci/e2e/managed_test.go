@@ -24,6 +24,8 @@ type managed struct {
 	network, token, key string
 	port                int
 	agents, servers     map[int]*exec.Cmd
+	// program returns the apus of a machine.
+	program func(n int) string
 }
 
 func newManaged(t *testing.T) *managed {
@@ -31,6 +33,7 @@ func newManaged(t *testing.T) *managed {
 		cluster: &cluster{t: t, dir: t.TempDir(), log: &output{}}, port: anyPort(t),
 		network: fmt.Sprintf("127.%d.%d.", 100+rand.IntN(100), rand.IntN(250)), agents: map[int]*exec.Cmd{}, servers: map[int]*exec.Cmd{},
 	}
+	m.program = func(int) string { return bin(t, "apus") }
 	for _, dir := range []string{m.dir, filepath.Dir(m.dir)} { // if there is a user swift, root's processes switch to it
 		require.NoError(t, os.Chmod(dir, 0o755))
 	}
@@ -56,7 +59,7 @@ func (m *managed) place(n int) []string {
 }
 
 func (m *managed) try(n int, args ...string) (string, error) {
-	out, err := exec.Command(bin(m.t, "apus"), append(append([]string{"cluster"}, args...), "--dir", m.etc(n))...).CombinedOutput()
+	out, err := exec.Command(m.program(n), append(append([]string{"cluster"}, args...), "--dir", m.etc(n))...).CombinedOutput()
 	return string(out), err
 }
 
@@ -81,14 +84,14 @@ func (m *managed) refused(message string, n int, args ...string) {
 }
 
 func (m *managed) startAgent(n int) {
-	m.agents[n] = exec.Command(bin(m.t, "apus"), "cluster", "agent", "--dir", m.etc(n))
+	m.agents[n] = exec.Command(m.program(n), "cluster", "agent", "--dir", m.etc(n))
 	m.start(m.agents[n])
 	awaitListener(m.t, fmt.Sprint(m.network, n, ":6204"))
 }
 
 func (m *managed) boot(n int) {
 	m.startAgent(n)
-	m.servers[n] = exec.Command(bin(m.t, "apus"), "node", "--follow", m.etc(n))
+	m.servers[n] = exec.Command(m.program(n), "node", "--follow", m.etc(n))
 	m.start(m.servers[n])
 }
 
@@ -115,6 +118,13 @@ func (m *managed) client(n int) *aio {
 
 func startManaged(t *testing.T) *managed {
 	m := newManaged(t)
+	m.found()
+	return m
+}
+
+// found sets up three machines, and stores an object.
+func (m *managed) found() {
+	t := m.t
 	out := m.run(1, append([]string{"init", m.disk(1, "a"), m.disk(1, "b"), "--part-power", "3", "--port", fmt.Sprint(m.port)}, m.place(1)...)...)
 	m.key = regexp.MustCompile(`secret key (\S+)`).FindStringSubmatch(out)[1]
 	m.boot(1)
@@ -127,7 +137,6 @@ func startManaged(t *testing.T) *managed {
 	m.await(1, `^Healthy: (.*\n)*.*voter\n(.*\n)*.*voter\n`)
 	m.client(1).mustS3(t, "PUT", "/bucket", "", "")
 	m.client(2).mustS3(t, "PUT", "/bucket/key", "", "data")
-	return m
 }
 
 func (m *managed) checkData(machines ...int) {
