@@ -23,7 +23,7 @@ func (r *run) accept(doc *cluster.Document) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.report.Checks++
-	if r.texts[text] == doc.Version {
+	if r.texts[text] == doc.Version || r.recovered {
 		return
 	} else if doc.Version != uint64(len(r.docs)+1) {
 		r.fail("agreement", "an agent has accepted %v as version %d, after another document of version %d", changeOf(doc), doc.Version, len(r.docs))
@@ -115,7 +115,7 @@ func (r *run) savedVersion(m *machine) uint64 {
 
 func (r *run) checkDisks() {
 	for _, m := range r.machines {
-		if r.report.Checks++; dir.IsMember(m.files()) && r.savedVersion(m) == 0 {
+		if r.report.Checks++; !r.recovered && dir.IsMember(m.files()) && r.savedVersion(m) == 0 {
 			r.fail("agreement", "the document on the disk of %s is none that has been committed", m.name)
 		}
 	}

@@ -153,7 +153,7 @@ func (r *run) serve(m *machine) func(context.Context, *host.Host) error {
 			}
 			r.mu.Lock()
 			for _, spec := range r.latest().Rings {
-				if own := m.ring(spec.Name); own != nil && ctx.Err() == nil {
+				if own := m.ring(spec.Name); own != nil && ctx.Err() == nil && !r.recovered {
 					r.replicate(rng, m, r.rings[spec.Name], own)
 				}
 			}

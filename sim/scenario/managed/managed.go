@@ -38,6 +38,8 @@ type run struct {
 	serial   int
 	// calm is set after the fault phase, and over after the last check.
 	calm, over bool
+	// recovered is set once a second sequence of documents has begun, which docs lacks.
+	recovered bool
 	// cuts counts the network partitions between two machines.
 	cuts map[[2]*machine]int
 	// docs holds the committed documents in the order of their versions, and texts their encodings.
@@ -72,7 +74,9 @@ func Run(_ context.Context, w *engine.World) (*engine.Report, error) {
 		}
 		r.calm = true
 		r.unlocked(r.tasks.Wait)
-		r.converge(rng)
+		r.converge(rng, r.world.Stratified("first machine", 3) == 0)
+		r.restoreSnapshot(rng)
+		r.returnAfterRecovery(rng)
 	}
 	r.shutDown()
 	r.checkHistory()
@@ -80,8 +84,8 @@ func Run(_ context.Context, w *engine.World) (*engine.Report, error) {
 }
 
 // converge repairs what only an operator can, and waits for the rest. In some seeds the first machine is lost meanwhile.
-func (r *run) converge(rng *rand.Rand) {
-	losesFirst, why := r.world.Stratified("first machine", 3) == 0, ""
+func (r *run) converge(rng *rand.Rand, losesFirst bool) {
+	why := ""
 	for end := r.world.Elapsed() + convergenceBound; r.world.Elapsed() < end && !r.failed(); r.sleep(4 * time.Second) {
 		if losesFirst {
 			r.loseMachine(r.machines[0], true)
