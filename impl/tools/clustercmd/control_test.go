@@ -198,6 +198,21 @@ func TestMachineFromBeforeARecovery(t *testing.T) {
 	})
 }
 
+func TestValidKeyOfAnotherEpochIsRefused(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		b := s.found(3)[2]
+		b.stop()
+		doc := b.document()
+		doc.Epoch--
+		require.NoError(t, host.ReplacePrivate(b.fs, stateDir+"/document.json", doc.Encode()))
+		c := b.client()
+		defer c.Close()
+		statuses, failures := c.Statuses(t.Context(), doc)
+		require.Empty(t, statuses)
+		require.ErrorContains(t, failures["s1"], "from before a recovery")
+	})
+}
+
 func TestLockedOutAndForeignMachines(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		all := s.found(3)
