@@ -60,14 +60,18 @@ func (s replicaStates) conclusive() bool {
 }
 
 // hasQuorum reports whether a quorum of voters has responded. Primaries can lack a strong write while a replica moves.
-func hasQuorum(responses []metaupdate.Response) bool {
+func (c *containerJob) hasQuorum(of swift.Path, responses []metaupdate.Response) bool {
 	var votes []quorum.Vote
 	for _, r := range responses {
 		if v, ok := quorum.Parse(r.Header); ok {
 			votes = append(votes, v)
 		}
 	}
-	return quorum.Exists(votes)
+	if !quorum.Exists(votes) {
+		c.host.Log.Warn("cannot check for object lock without a quorum of voters; see apus health", "path", of.String())
+		return false
+	}
+	return true
 }
 
 func (c *containerJob) survey(ctx context.Context, containers *ring.Ring, name string) replicaStates {
@@ -77,7 +81,7 @@ func (c *containerJob) survey(ctx context.Context, containers *ring.Ring, name s
 		h.Set(quorum.Header, "0")
 	}
 	responses := c.headAll(ctx, db.nodes, db.part, db.path, h)
-	s := replicaStates{replicas: len(db.nodes), lacksVoters: strong && !hasQuorum(responses)}
+	s := replicaStates{replicas: len(db.nodes), lacksVoters: strong && !c.hasQuorum(db.path, responses)}
 	for _, r := range responses {
 		found := r.Status/100 == 2
 		if found || r.Status == http.StatusNotFound {
@@ -96,7 +100,7 @@ func (c *containerJob) locked(ctx context.Context, strong bool, objects *ring.Ri
 		h.Set(quorum.Header, strconv.Itoa(objects.PartPower()))
 	}
 	primaries := c.headAll(ctx, objects.Primaries(part), part, target, h)
-	if strong && !hasQuorum(primaries) {
+	if strong && !c.hasQuorum(target, primaries) {
 		return true
 	}
 	now := c.host.Clock.Now()

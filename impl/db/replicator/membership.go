@@ -166,7 +166,7 @@ func (p *pass) maintainer(ctx context.Context, self *ring.Device, partition uint
 			Method: caspaxos.MethodVote, Addr: to.ReplicationAddr(), Path: "/" + to.Device + "/" + partitionName(partition),
 			Header: http.Header{"User-Agent": {p.kind.name + "-replicator"}}, Body: bytes.NewReader(body), ContentLength: int64(len(body)),
 		})
-		if down[to.ReplicationAddr()] = err != nil; err != nil {
+		if down[to.ReplicationAddr()] = err != nil && ctx.Err() == nil; err != nil {
 			return a, false
 		}
 		text, err := resp.ReadAll(maxResponseSize)

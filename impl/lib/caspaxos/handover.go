@@ -1,7 +1,6 @@
 package caspaxos
 
 import (
-	"context"
 	"crypto/rand"
 	"errors"
 	"maps"
@@ -23,18 +22,6 @@ type Handover struct {
 	// To has the incarnation that the heir had while a majority was still in the previous configuration. No other
 	// incarnation can have voted in this one before it.
 	To Member `json:"to"`
-}
-
-// handoverTimeout exceeds the time in which a working device joins a configuration.
-const handoverTimeout = time.Second
-
-// Context returns the context in which to send a request. An incumbent does not wait long for a member to join, because
-// those that have joined need the heir if that member hangs.
-func (r *Request) Context(ctx context.Context) (context.Context, context.CancelFunc) {
-	if r.Op == OpJoin && r.Config.Handover != nil {
-		return context.WithTimeout(ctx, handoverTimeout)
-	}
-	return context.WithCancel(ctx)
 }
 
 // Retire implements OpRetire.
@@ -158,18 +145,7 @@ func (m *Maintainer) handOver(heir int, sync Sync) (needed bool, err error) {
 
 // retire moves the remaining members to next, and gives up the local vote once they are a majority with it.
 func (m *Maintainer) retire(next Config, sync Sync) (needed bool, err error) {
-	left := 1
-	for _, member := range next.Members {
-		if member.ID == next.Handover.To.ID || m.Address(member.ID) == "" {
-			continue
-		}
-		if a, ok := m.Send(member.ID, &Request{Op: OpJoin, Config: &next}); ok && !a.Done { // see Step
-			break
-		} else if ok {
-			left++
-		}
-	}
-	if left < swift.Majority(len(next.Members)) {
+	if !m.moveMembers(next) {
 		return true, nil
 	}
 	own, ok := m.Send(m.Self, &Request{Op: OpRetire, Config: &next, By: rand.Text()})
@@ -177,6 +153,36 @@ func (m *Maintainer) retire(next Config, sync Sync) (needed bool, err error) {
 		return false, nil
 	}
 	return m.catchUpHeir(*own.Config, sync)
+}
+
+// An incumbent waits firstJoinTimeout for a member to join, because those that have joined need the heir if that member
+// hangs. While too few have joined, it asks again with twice the timeout.
+const firstJoinTimeout, lastJoinTimeout = time.Second, 16 * time.Second
+
+// moveMembers makes the members join next. It reports whether they are a majority of the previous configuration with the incumbent.
+func (m *Maintainer) moveMembers(next Config) bool {
+	waiting := slices.DeleteFunc(next.IDs(), func(id int) bool { return id == next.Handover.To.ID || m.Address(id) == "" })
+	missing := swift.Majority(len(next.Members)) - 1
+	for timeout := firstJoinTimeout; timeout <= lastJoinTimeout; timeout *= 2 {
+		var silent []int
+		for _, id := range waiting {
+			switch a, ok := m.Send(id, &Request{Op: OpJoin, Config: &next, Timeout: timeout}); {
+			case !ok:
+				silent = append(silent, id)
+			case !a.Done: // see Step
+				return missing <= 0
+			default:
+				missing--
+			}
+			if missing <= 0 && timeout > firstJoinTimeout {
+				return true
+			}
+		}
+		if waiting = silent; missing <= 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // catchUpHeir completes the handover of r, for which the local device has retired.

@@ -7,22 +7,25 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"apus/impl/storage/devices"
 )
 
 // moving is a partition whose maintainers make handovers.
 type moving struct {
 	*partition
-	removed  [6]bool
-	absences devices.Absences
+	removed [6]bool
+	absent  absentFor
 	// before, if not nil, is called before each request and each transfer.
 	before func()
 }
+
+// absentFor reports the same absence for every device.
+type absentFor time.Duration
+
+func (absentFor) Note(int, bool)               {}
+func (a absentFor) Duration(int) time.Duration { return time.Duration(a) }
 
 // move returns a partition with the voters 0, 1 and 2, and the given primaries.
 func move(t *testing.T, primaries ...int) *moving {
@@ -34,7 +37,7 @@ func move(t *testing.T, primaries ...int) *moving {
 func (p *moving) maintainer(self int) *Maintainer {
 	m := p.partition.maintainer(self)
 	send := m.Send
-	m.Bootstrap, m.Absences = false, &p.absences
+	m.Bootstrap, m.Absences = false, p.absent
 	m.Address = func(id int) string { return map[bool]string{false: fmt.Sprint("device", id)}[p.removed[id]] }
 	m.Send = func(id int, req *Request) (Response, bool) {
 		if !p.reaches(self, id) {
@@ -148,24 +151,22 @@ func TestReplacementWithoutHandover(t *testing.T) {
 		"removed": func(p *moving) { p.removed[2] = true },
 		"wiped":   func(p *moving) { p.wipe(2) },
 		"absent": func(p *moving) {
-			p.down[2] = true
-			p.pass(0)
-			time.Sleep(MaxAbsence - 1)
+			p.down[2], p.absent = true, absentFor(MaxAbsence-1)
 			p.pass(0)
 			require.Equal(t, [6]int64{1, 1, 1}, p.epochs())
-			time.Sleep(1)
+			p.absent++
 		},
 		"unreadable": func(p *moving) {
 			needed, _ := p.maintainer(2).Leave(func(int, bool) error { return errors.Join(ErrUnreadable, io.EOF) })
 			require.False(t, needed)
 		},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			p := move(t, 0, 1, 3)
 			prepare(p)
 			p.pass(0)
 			p.pass(1)
-			require.Equal(t, Complete, p.condition(), name)
+			require.Equal(t, Complete, p.condition())
 		})
 	}
 }

@@ -1,10 +1,12 @@
 package caspaxos
 
 import (
+	"context"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"apus/impl/assert"
 	"apus/impl/swift"
@@ -42,6 +44,9 @@ type Request struct {
 	Survey bool  `json:"survey,omitempty"`
 	Ring   int64 `json:"ring,omitempty"` // version of the sender's ring, for Survey and OpResign
 
+	// Timeout, unless zero, replaces the sender's usual one. A device that exceeds it is not taken to be down.
+	Timeout time.Duration `json:"-"`
+
 	// ForgetLosses makes OpReset drop the records of discarded objects.
 	ForgetLosses bool `json:"forget_losses,omitempty"`
 
@@ -50,6 +55,14 @@ type Request struct {
 	Incarnation string          `json:"mark,omitempty"` // of the device that is being caught up
 	Floor       swift.Timestamp `json:"floor"`
 	Promises    []Promise       `json:"vows,omitempty"`
+}
+
+// Context returns the context in which to send the request.
+func (r *Request) Context(ctx context.Context) (context.Context, context.CancelFunc) {
+	if r.Timeout > 0 {
+		return context.WithTimeout(ctx, r.Timeout)
+	}
+	return context.WithCancel(ctx)
 }
 
 // Handle applies a request to the voter state. name is empty for requests about the partition;

@@ -95,7 +95,9 @@ func (p *Pass) Request(ctx context.Context, d *ring.Device, req *backend.Request
 	req.Header.Set(swift.BackendStoragePolicyIndex, strconv.Itoa(policy))
 	watch := host.StartStopwatch()
 	resp, err := p.Client.Do(ctx, req)
-	p.backoff.record(d, err, p.Watch.Elapsed(), watch.Elapsed())
+	if ctx.Err() == nil { // otherwise the caller has given up early
+		p.backoff.record(d, err, p.Watch.Elapsed(), watch.Elapsed())
+	}
 	return resp, err
 }
 

@@ -94,12 +94,17 @@ func TestProxyFindsTheHeirWithAnOlderRing(t *testing.T) {
 	})
 }
 
-// One member has joined the configuration with the heir, and the other hangs.
+// One member joins the configuration with the heir, perhaps slowly, and the other hangs.
 func TestMemberHangsDuringHandover(t *testing.T) {
+	t.Run("fast", func(t *testing.T) { testMemberHangs(t, 0) })
+	t.Run("slow", func(t *testing.T) { testMemberHangs(t, 1500*time.Millisecond) })
+}
+
+func testMemberHangs(t *testing.T, joinTakes time.Duration) {
 	withStrongPolicy(t, 4, threeReplicas, func(t *testing.T, c *strongCluster) {
 		c.place("object", 0, 1, 3)
 		joining, done := make(chan struct{}), make(chan struct{})
-		hang := sync.OnceFunc(func() { c.Net().Pause(c.Nodes[1].IP); close(joining) })
+		hang := sync.OnceFunc(func() { c.Net().Pause(c.Nodes[1].IP); time.Sleep(joinTakes); close(joining) })
 		c.Nodes[0].Disk().OnOp(func(op disk.Op, _ func(disk.CutMode) *disk.Disk) {
 			if op.Kind == disk.OpWrite && strings.Contains(op.Path, "ballots/objects") {
 				hang()
