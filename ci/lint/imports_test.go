@@ -11,7 +11,7 @@ import (
 // of earlier ones.
 var layers = []string{
 	"assert", "perturb", "swift", "rare", "event", "lib", "host", "ring", "policy", "config", "web", "telemetry", "client", "queue",
-	"storage", "db", "object", "account", "container", "proxy", "middleware", "daemon", "cluster", "tools", "console",
+	"storage", "db", "object", "account", "container", "proxy", "middleware", "daemon", "cluster", "tools", "console", "group",
 }
 
 // An importRule applies to imports of packages under to by files under from. If to ends in

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"apus/cmd/internal/group"
 	"apus/impl/daemon"
+	"apus/impl/group"
 	"apus/impl/host/real"
 	"apus/impl/telemetry/logs"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"apus/cmd/internal/group"
 	"apus/impl/daemon"
+	"apus/impl/group"
 	"apus/impl/host/real"
 	"apus/impl/telemetry/logs"
 )

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"apus/cmd/internal/group"
 	"apus/impl/daemon"
+	"apus/impl/group"
 )
 
 // StopNode stops the servers and daemons of storage node n, counted from 1, after their requests in

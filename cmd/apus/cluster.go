@@ -11,14 +11,11 @@ import (
 	"os/user"
 	"strconv"
 	"syscall"
-	"time"
 
-	"apus/cmd/internal/group"
 	"apus/cmd/version"
 	"apus/impl/client/iamapi"
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
-	"apus/impl/host"
 	"apus/impl/host/real"
 	"apus/impl/host/real/service"
 	"apus/impl/tools/clustercmd"
@@ -108,43 +105,4 @@ func systemctl(ctx context.Context, verb string, servers bool) error {
 		return fmt.Errorf("systemctl %s --now: %w: %s", verb, err, out)
 	}
 	return nil
-}
-
-const (
-	followInterval = 500 * time.Millisecond
-	// reloadRetry is the time between two attempts to load the same files.
-	reloadRetry = 30 * time.Second
-)
-
-// follow adds the daemons of a managed node once its agent has written their files, and reloads them when those change.
-func follow(ctx context.Context, g *group.Group, dir agent.Dir) error {
-	fsys := g.Host(hostName(), "").FS
-	for dir.IsMember(fsys) && dir.Wanted(fsys) == "" {
-		if host.Sleep(ctx, followInterval) != nil {
-			return nil
-		}
-	}
-	loaded := dir.Wanted(fsys) // "" while the operator has the files
-	g.WhileReady = func(ctx context.Context, reload func()) {
-		var lock host.File
-		defer func() {
-			if g.AwaitStorageExit(); lock != nil {
-				_ = lock.Close() // it has no content
-			}
-		}()
-		for tried, age := loaded, host.StartStopwatch(); ctx.Err() == nil; _ = host.Sleep(ctx, followInterval) {
-			if lock == nil {
-				lock, _ = dir.LockServers(fsys) // the process before this one may still have it
-			}
-			switch now := dir.Wanted(fsys); {
-			case now == "", now == loaded && lock == nil:
-			case now == loaded:
-				_ = dir.SetLoaded(fsys, loaded) // the agent reports that they are not, and the next turn tries again
-			case now != tried || age.Elapsed() > reloadRetry:
-				tried, age = now, host.StartStopwatch()
-				reload()
-			}
-		}
-	}
-	return addNodes(g, []string{string(dir)})
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"apus/cmd/internal/group"
 	"apus/impl/daemon"
+	"apus/impl/group"
 )
 
 // daemonOptions are the flags of a daemon. The first three may also be given as positional

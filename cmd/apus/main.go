@@ -19,12 +19,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"apus/cmd/internal/group"
 	"apus/cmd/internal/terminal"
 	"apus/cmd/internal/usercmd"
 	"apus/cmd/manual"
 	"apus/cmd/version"
 	"apus/impl/daemon"
+	"apus/impl/group"
 	"apus/impl/host/real"
 	"apus/impl/lib/md5sum"
 )

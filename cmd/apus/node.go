@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"apus/cmd/internal/group"
 	"apus/impl/cluster/agent"
+	"apus/impl/group"
 )
 
 func nodeCommand() *cobra.Command {
@@ -39,7 +39,7 @@ func nodeCommand() *cobra.Command {
 				if err != nil || len(args) > 1 {
 					return usageError{cmp.Or(err, errors.New("--follow takes one directory"))}
 				}
-				build = func(g *group.Group) error { return follow(cmd.Context(), g, agent.Dir(dir)) }
+				build = func(g *group.Group) error { return g.Follow(cmd.Context(), g.Host(hostName(), ""), agent.Dir(dir)) }
 			}
 			if o.testConfig {
 				return testConfig(cmd.Context(), build)

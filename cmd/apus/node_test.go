@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"apus/cmd/internal/group"
+	"apus/impl/group"
 	"apus/impl/host/real"
 	"apus/impl/telemetry/logs"
 )

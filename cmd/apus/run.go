@@ -8,8 +8,8 @@ import (
 	"os/signal"
 	"syscall"
 
-	"apus/cmd/internal/group"
 	"apus/impl/assert"
+	"apus/impl/group"
 	"apus/impl/host/real"
 	"apus/impl/host/real/service"
 	"apus/impl/telemetry/logs"

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"syscall"
 
-	"apus/cmd/internal/group"
 	"apus/impl/db/broker"
+	"apus/impl/group"
 	"apus/impl/host/real/service"
 )
 

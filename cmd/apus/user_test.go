@@ -17,7 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"apus/cmd/internal/group"
+	"apus/impl/group"
 	"apus/impl/host/real"
 	"apus/impl/telemetry/logs"
 )

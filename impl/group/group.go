@@ -10,14 +10,21 @@ import (
 
 	"apus/impl/console"
 	"apus/impl/daemon"
+	"apus/impl/event"
 	"apus/impl/host"
-	"apus/impl/host/real"
 )
+
+// Machine gives daemons their file system, network and clock.
+type Machine interface {
+	Host(name string, log *slog.Logger) *host.Host
+}
 
 // Group is a set of daemons that start and stop together.
 type Group struct {
 	Log   *slog.Logger
 	Files host.FS // replaces the machine's file system; may be nil
+	// Events receives the events of all daemons. It may be nil.
+	Events *event.Sink
 	// Overrides returns options that take precedence over a daemon's configuration section. It
 	// may be nil.
 	Overrides func(daemon.Kind) map[string]string
@@ -30,7 +37,7 @@ type Group struct {
 	Shared  *daemon.Group
 	Daemons []Member
 
-	machine *real.Machine
+	machine Machine
 	ctx     context.Context // canceled when a daemon fails
 	errs    *errgroup.Group
 }
@@ -45,7 +52,7 @@ type Member struct {
 }
 
 // New returns an empty group whose daemons run on machine.
-func New(log *slog.Logger, machine *real.Machine) *Group {
+func New(log *slog.Logger, machine Machine) *Group {
 	return &Group{Log: log, Shared: &daemon.Group{Console: console.New}, machine: machine}
 }
 
@@ -68,7 +75,7 @@ func (g *Group) Add(h *host.Host, kind daemon.Kind, conf string) (*daemon.Daemon
 	if g.Overrides != nil {
 		g.Shared.Options = g.Overrides(kind)
 	}
-	d, err := g.Shared.New(h, kind, conf, nil)
+	d, err := g.Shared.New(h, kind, conf, g.Events)
 	if err != nil {
 		return nil, fmt.Errorf("%s of %s: %w", kind, conf, err)
 	}
