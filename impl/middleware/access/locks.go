@@ -24,11 +24,17 @@ func (l *lookUp) Locked(on effect.Target) (bool, error) {
 		account = info.ConfirmedAccount
 	}
 	if have := account(l.ctx, l.Next, l.req, on.Account); have.Sysmeta[LocksKey] == "" && have.Status < http.StatusInternalServerError {
-		return false, nil
+		return l.showsLock(on), nil
 	} else if on.Bucket == "" {
 		return l.anyLocked(on.Account)
 	}
 	return l.hasLock(on.Account, on.Bucket)
+}
+
+// showsLock reports whether the info of a bucket, which the request needs anyway, shows Object Lock. The account's
+// info can be a minute older, and lack the mark of its first such bucket.
+func (l *lookUp) showsLock(on effect.Target) bool {
+	return on.Bucket != "" && info.Container(l.ctx, l.Next, l.req, on.Account, on.Bucket).Sysmeta[objectlock.BucketKey] != ""
 }
 
 // hasLock reports whether a container is a bucket with Object Lock, or holds its versions or parts.
