@@ -17,6 +17,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/config"
@@ -55,6 +56,8 @@ type Config struct {
 	Net    simnet.Config
 	// Services are the outside services that run beside the cluster.
 	Services []ServiceConfig
+	// Managed, if not nil, replaces the layout. Devices, Proxies, Repair and Tune then have no effect, and Nets must be nil.
+	Managed *Managed
 	// Tune changes the layout before it is written.
 	Tune func(*layout.Cluster)
 	// Beside is a cluster at another site whose network this one shares. The machines of this
@@ -121,6 +124,8 @@ type Cluster struct {
 	clientNets              []*simnet.Process
 	faults                  faultState
 	drains                  sync.WaitGroup // incarnations that were killed
+	setHasher               sync.Once      // of a managed cluster
+	commands                atomic.Int64   // numbers the processes of ClusterCommand
 	mu                      struct {
 		sync.Mutex
 		undrained       []error
@@ -164,14 +169,15 @@ func New(w *engine.World, cfg Config) (*Cluster, error) {
 	if !cfg.Repair.FromLayout {
 		c.layout.Updater = []string{fmt.Sprintf("interval = %g", cfg.UpdaterInterval.Seconds())}
 	}
+	if cfg.Managed != nil {
+		c.addBareNodes()
+		c.addClients()
+		return c, c.addServices()
+	}
 	c.addNodes()
 	c.addProxies()
 	c.addCaches()
-	for i := range cfg.Clients {
-		m := c.newMachine(cfg.machineName(clientName(i)), cfg.address(2, i))
-		c.clients = append(c.clients, m)
-		c.clientNets = append(c.clientNets, c.net.Process(m.name, m.ip))
-	}
+	c.addClients()
 	if err := c.addServices(); err != nil {
 		return nil, err
 	}
@@ -187,10 +193,7 @@ func New(w *engine.World, cfg Config) (*Cluster, error) {
 func (c *Cluster) addNodes() {
 	for i := range c.cfg.Nodes {
 		m := c.newMachine(c.cfg.machineName(nodeName(i)), c.cfg.address(0, i))
-		n := layout.Node{
-			Name: m.name, IP: m.ip, Region: 1, Zone: i + 1, Ports: layout.DefaultPorts(), Mounts: true,
-			ConfDir: swiftDir, SwiftDir: swiftDir, DeviceDir: devicesDir, Singletons: i == 0 && c.cfg.Repair.FromLayout,
-		}
+		n := c.nodeLayout(i, m)
 		for j := range c.cfg.Devices {
 			d := deviceName(j)
 			n.Devices = append(n.Devices, d)
@@ -204,6 +207,21 @@ func (c *Cluster) addNodes() {
 			}
 		}
 		c.nodes = append(c.nodes, m)
+	}
+}
+
+func (c *Cluster) nodeLayout(i int, m *machine) layout.Node {
+	return layout.Node{
+		Name: m.name, IP: m.ip, Region: 1, Zone: i + 1, Ports: layout.DefaultPorts(), Mounts: true,
+		ConfDir: swiftDir, SwiftDir: swiftDir, DeviceDir: devicesDir, Singletons: i == 0 && c.cfg.Repair.FromLayout,
+	}
+}
+
+func (c *Cluster) addClients() {
+	for i := range c.cfg.Clients {
+		m := c.newMachine(c.cfg.machineName(clientName(i)), c.cfg.address(2, i))
+		c.clients = append(c.clients, m)
+		c.clientNets = append(c.clientNets, c.net.Process(m.name, m.ip))
 	}
 }
 
@@ -393,13 +411,18 @@ type OpenFile struct {
 	Machine, Process, Path, Stack string
 }
 
+// serversLock is open for as long as the servers of a managed node run.
+const serversLock = swiftDir + "/cluster/servers"
+
 // OpenFiles lists the files that daemons hold open.
 func (c *Cluster) OpenFiles() []OpenFile {
 	var out []OpenFile
 	for _, m := range c.daemons() {
 		for _, p := range m.processes {
 			for _, f := range p.openFiles() {
-				out = append(out, OpenFile{m.name, string(p.kind), f.Path, f.Stack})
+				if Unit(p.kind) != NodeUnit || f.Path != serversLock {
+					out = append(out, OpenFile{m.name, string(p.kind), f.Path, f.Stack})
+				}
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/event"
+	"apus/impl/group"
 	"apus/impl/host"
 	"apus/sim/disk"
 	"apus/sim/engine"
@@ -28,6 +29,8 @@ type machine struct {
 	detached  map[string]*disk.Disk // by mount point, while not mounted
 	log       *logBuffer
 	processes []*process
+	commands  sync.Map                    // the functions that kill the processes of ClusterCommand, by name
+	daemons   atomic.Pointer[group.Group] // of the newest worker of NodeUnit
 	// pauses counts the pauses of the machine and of its processes.
 	pauses struct{ begun, ended atomic.Int64 }
 }
@@ -129,7 +132,7 @@ const (
 func (p *process) start() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.inc != nil {
+	if p.mu.inc != nil || !p.enabled() {
 		return
 	}
 	p.mu.gen++
@@ -179,8 +182,13 @@ type program interface {
 }
 
 func (p *process) program(h *host.Host) (program, error) {
-	if p.kind == memcachedKind {
+	switch p.kind {
+	case memcachedKind:
 		return memcached.New(h.Net, h.Clock, p.machine.ip+memcachedPort), nil
+	case daemon.Kind(AgentUnit):
+		return agentProgram{p.machine, h}, nil
+	case daemon.Kind(NodeUnit):
+		return newNodeProgram(p.machine, h), nil
 	}
 	g := &daemon.Group{}
 	if options := p.options.Load(); options != nil {
@@ -293,8 +301,20 @@ func (p *process) shutdown(restart bool) error {
 		ended = p.machine.pauses.ended.Load()
 		err = inc.await()
 	}
+	if Unit(p.kind) == AgentUnit && err == nil {
+		time.Sleep(time.Millisecond) // for goroutines that have been told to close a connection
+		inc.requireReleased(p.machine.cluster)
+	}
 	inc.fence(simnet.Killed)
 	return err
+}
+
+func (inc *incarnation) requireReleased(c *Cluster) {
+	inc.mu.Lock()
+	defer inc.mu.Unlock()
+	if inc.mu.net != nil {
+		c.requireReleased(inc.mu.net.Name(), inc.mu.fs)
+	}
 }
 
 // markDown marks the process as down and returns the incarnation that was running.

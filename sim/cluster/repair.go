@@ -133,7 +133,9 @@ func (c *Cluster) StopRepair() error {
 	var errs []error
 	for _, m := range c.nodes {
 		for _, p := range m.processes {
-			if !p.kind.IsServer() {
+			if Unit(p.kind) == NodeUnit {
+				m.finishBackground()
+			} else if !p.kind.IsServer() {
 				errs = append(errs, p.stop())
 			}
 		}

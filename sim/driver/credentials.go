@@ -32,6 +32,8 @@ func (c *call) authenticate(req *http.Request, r *request) (body string) {
 		if token := c.tokens[c.op.User]; token != "" {
 			req.Header.Set("X-Auth-Token", token)
 		}
+	case c.isDelegated():
+		return c.signer(r, c.delegate).Sign(req, r.body)
 	case c.op.Alternate && c.op.User == reference.Guest:
 		return c.signer(r, &target.User{Name: strings.TrimPrefix(user.Name, "test:"), Key: user.Key}).Sign(req, r.body)
 	default:

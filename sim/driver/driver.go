@@ -55,6 +55,8 @@ type Endpoint struct {
 
 	tokens map[reference.User]string
 	first  login // of the owner
+	// delegate is an IAM user who sends some of the owner's S3 requests. It may be nil.
+	delegate *target.User
 }
 
 type login struct {

@@ -16,7 +16,6 @@ import (
 	"apus/sim/scenario/general"
 	"apus/sim/scenario/harness"
 	"apus/sim/scenario/iam"
-	"apus/sim/scenario/managed"
 	"apus/sim/scenario/node"
 	"apus/sim/scenario/repair"
 	"apus/sim/scenario/s3"
@@ -90,7 +89,7 @@ func Registry() map[string]*Entry {
 
 		"conformance": {Doc: "Runs the Swift conformance cases against a simulated cluster, a third of them per seed. Takes seconds.", Run: api.Conformance, Options: append(parts, "match")},
 
-		"managed": {Doc: "Under concurrent commands and faults, the agents of a managed cluster agree on its document, take only safe steps and converge. Takes seconds.", Run: managed.Run, Options: parts},
+		"managed": preset("A managed cluster serves its clients while the operator changes it and machines fail; its agents agree, take only safe steps and converge.", "length=small deployment=managed"),
 
 		"iam": {Doc: "Under faults, changes of users and roles are linearizable, reach every proxy, session and token in time, and expose no secret. Takes seconds.", Run: iam.Run, Options: append(parts, harness.ProfileOption)},
 
@@ -135,7 +134,7 @@ func complete(all map[string]*Entry) map[string]*Entry {
 	for _, name := range []string{"aborted-downloads", "aborted-requests", "conformance", "s3", "races"} {
 		all[name].Options = append(all[name].Options, harness.EncryptionOption)
 	}
-	all[Default].Options = append(all[Default].Options, general.CaseOption, general.CasesOption, general.DeploymentOption)
+	all[Default].Options = append(all[Default].Options, general.CaseOption, general.CasesOption, general.DeploymentOption, general.ChangeOption)
 	for name, e := range all {
 		e.Run = withCoverageMarks(withOptionChecks(e.Run, name == "conformance" || name == "s3" || name == "races"))
 	}
@@ -204,7 +203,7 @@ func generalEntry() *Entry {
 		Run: general.Run, Options: []string{
 			engine.PartsOption, general.FeaturesOption, general.ModeOption, general.OperatorOption, general.ConsistencyOption, general.PolicyOption, general.CodeOption,
 			general.OutagesOption, general.HealthOption, general.FuzzOption, general.S3ACLOption, general.ReadOnlyOption, general.MistakesOption, general.LengthOption, general.CasesOption, general.CaseOption, general.VaryOption, harness.EncryptionOption,
-			general.DeploymentOption, backend.SubjectOption, backend.RingsOption, backend.FaultsOption,
+			general.DeploymentOption, general.ChangeOption, backend.SubjectOption, backend.RingsOption, backend.FaultsOption,
 		},
 	}
 }

@@ -13,16 +13,16 @@ import (
 
 // tolerable reports whether a fault only takes one node away, or one replica of each partition.
 func (p *period) tolerable() bool {
-	oneNode := slices.Contains([]string{"", "kill", "pause", "net-refuse", "net-blackhole", "disk-unmount", "ring-change"}, p.Kind)
+	oneNode := slices.Contains([]string{"", "kill", "pause", "net-refuse", "net-blackhole", "disk-unmount", "ring-change"}, p.Kind) || p.planned
 	return p.avoided || oneNode && p.health == reference.Impaired
 }
 
 // checkAvailability reports a request that fails or is slow although no more than one node has been down or hung at
-// any time in the life of its bucket. Requests that overlap others may have to give way.
-func (e *exchange) checkAvailability(alone bool, since time.Duration) {
+// any time in the life of its bucket. Requests that overlap others may have to give way. It returns true if the client must repeat a write.
+func (e *exchange) checkAvailability(alone bool, since time.Duration) (repeats bool) {
 	b, r, rec := e.bucket, e.bucket.run, e.records[0]
 	periods := r.outages.since(since)
-	if !alone && len(periods) > 0 || slices.ContainsFunc(periods, func(p *period) bool { return !p.tolerable() }) {
+	if !alone && len(periods) > 0 && !b.repeatsWrites || slices.ContainsFunc(periods, func(p *period) bool { return !p.tolerable() }) {
 		b.disrupted = true
 	}
 	for _, p := range periods {
@@ -32,16 +32,26 @@ func (e *exchange) checkAvailability(alone bool, since time.Duration) {
 	}
 	undisturbed := alone && !b.disrupted && !e.hasFault()
 	if !r.small || !undisturbed || !b.alwaysServes(e.Op) {
-		return
+		return false
 	}
 	r.report.Checks++
 	// Each phase may wait for the hung node: the request, and the body and the commit of an upload.
 	limit := time.Duration(e.request.FanOuts()+3) * 500 * time.Millisecond
-	if took := rec.End.Sub(rec.Start); rec.Result.Indefinite() {
+	switch took := rec.End.Sub(rec.Start); {
+	case e.mayFailOnce(rec, rec.Health) && !e.repeats:
+		return true
+	case rec.Result.Indefinite():
 		b.violate("available/error", "%v, although at most one node has failed", rec)
-	} else if took > limit {
+	case took > limit:
 		b.violate("available/slow", "%v has taken %v for %d sub-requests, although at most one node has failed", rec, took, e.request.FanOuts())
 	}
+	return false
+}
+
+// mayFailOnce reports whether a write has failed that has to succeed only when it is repeated.
+func (e *exchange) mayFailOnce(rec *reference.Record, health reference.Health) bool {
+	failedWrite := rec.Result.Indefinite() && !rec.Kind.Reads()
+	return failedWrite && e.bucket.repeatsWrites && health == reference.Impaired
 }
 
 // alwaysServes reports whether only the loss of a majority can make an operation fail with 5xx. A large object may have lost

@@ -42,9 +42,11 @@ type bucket struct {
 	used        bool // a request has been sent
 	// disrupted reports that a request has met more than the loss of one node, after which later ones may fail; see checkAvailability.
 	disrupted bool
-	victims   []string // the nodes or disks that have failed during its requests
-	history   []string
-	numbers   map[*reference.Record]int // in the timeline
+	// repeatsWrites reports that the rings change, so that a write may fail once while a node is down.
+	repeatsWrites bool
+	victims       []string // the nodes or disks that have failed during its requests
+	history       []string
+	numbers       map[*reference.Record]int // in the timeline
 }
 
 // addBucket adds a bucket whose features and script come from the named random stream.
@@ -70,6 +72,9 @@ func (r *run) addNamedBucket(name, stream string, features []*feature) *bucket {
 	if !cfg.Strong && hasFeature(features, suspension) { // the model has no rules for the races between the two APIs over a null version
 		features = slices.DeleteFunc(slices.Clone(features), func(f *feature) bool { return f.name == swiftAPI })
 	}
+	if r.operator != nil {
+		features = managedFeatures(features)
+	}
 	g := newGenerator(rng, cfg, features)
 	g.queue, g.racing, g.lossy = g.setUp(), r.mode == calm, lossy
 	if lossy && !r.small && !g.has(largeObjects) && !g.has(symlinks) && rng.IntN(2) == 0 {
@@ -85,9 +90,11 @@ func (r *run) addNamedBucket(name, stream string, features []*feature) *bucket {
 	r.task.adapt(g)
 	b := &bucket{
 		Bucket: r.endpoint.Bucket(name, policy.Name), run: r, generator: g,
-		checker: reference.NewChecker(cfg), registers: newRegisters(g), numbers: map[*reference.Record]int{},
+		checker: reference.NewChecker(cfg), registers: newRegisters(g), numbers: map[*reference.Record]int{}, repeatsWrites: r.operator != nil,
 	}
 	b.note("storage policy %s, strong consistency = %t, immutable_parts = %t, s3_acl = %t, features %s", policy.Name, cfg.Strong, cfg.ImmutableParts, cfg.S3ACL, featureNames(features))
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.buckets = append(r.buckets, b)
 	return b
 }

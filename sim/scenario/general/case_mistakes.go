@@ -15,7 +15,25 @@ import (
 )
 
 // This file lets the operator change rings or replace disks without waiting for replication, and forget machines.
-// A strong policy may then refuse requests, but must not respond wrongly.
+// A strong policy may then refuse requests, but must not respond wrongly. One change as the manual describes it is no excuse.
+
+// drawRebalance adds one change of the rings to a case. One node fails at any time after it.
+func (c *smallCase) drawRebalance() {
+	r, at := c.run, min(c.laterRound(), c.laterRound())
+	names := []string{harness.ObjectRing(0), "container"}
+	if c.generator.cfg.Coded {
+		names[0] = harness.ObjectRing(1)
+	}
+	names = pick(c.rng, names, names, names[:1], names[1:])
+	c.repeatsWrites = true
+	c.at(at, beforeRound, fmt.Sprint("a replica of each partition moves in the rings ", names), func(context.Context) error { return c.moveReplica(names, nil) })
+	from := at + c.rng.IntN(3)
+	if c.rng.IntN(3) == 0 {
+		c.at(from, beforeRound, "a pass of each replicator", func(ctx context.Context) error { c.replicate(ctx); return nil })
+	}
+	e := r.drawEvent(c.rng, pick(c.rng, r.cluster.Nodes()...).Name, pick(c.rng, "kill", "kill", "pause", "net-refuse"))
+	c.addOutage(from, len(c.rounds), outage{Event: e, health: reference.Impaired})
+}
 
 // drawMistakes adds up to three changes to a case. It does not mix rings and disks, which together can destroy every copy of a write.
 func (c *smallCase) drawMistakes() {

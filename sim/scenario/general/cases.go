@@ -67,7 +67,7 @@ func (r *run) readCaseOptions() (err error) {
 	if err := r.readDeployment(); err != nil {
 		return err
 	}
-	if r.deployment == singleNode {
+	if r.deployment != manual {
 		kind, r.consistency = toolCases, strong
 	} else if len(w.Options[ModeOption]+w.Options[ConsistencyOption]) == 0 && w.Stratified("operator's cases", 10) == 0 {
 		kind = operatorCases
@@ -192,6 +192,8 @@ func (r *run) runCase(ctx context.Context, n int, kind string) error {
 	}
 	if r.noteChange(); kind == operatorCases {
 		return c.recover(ctx)
+	} else if r.operator != nil { // its faults go on
+		return nil
 	}
 	_, err := r.outages.undo(ctx, func(outage) bool { return true })
 	if time.Sleep(recoveryTime); err == nil && faulted {
@@ -250,20 +252,25 @@ func (r *run) drawCase(n int, name, kind string) *smallCase {
 	}
 	c.bucket = r.addNamedBucket(fmt.Sprint("bucket", n), name, features)
 	g := c.generator
-	switch kind {
-	case raceCases:
+	switch {
+	case r.operator != nil:
+		c.drawManagedScript(kind)
+	case kind == raceCases:
 		c.rounds = g.smallScript(nil)
-	case pairwiseCases:
+	case kind == pairwiseCases:
 		c.rounds = append(g.drainQueue(), g.combinations(pairSet{})...)
-	case requestCases:
+	case kind == requestCases:
 		g.probing = r.mode == exhaustive
 		c.rounds = g.smallScript(messageFaults(r.mode))
 		c.drawPasses(pick(c.rng, 0, 0, 1))
 		c.drawPause()
-	case nodeCases:
+	case kind == nodeCases:
 		c.rounds = g.smallScript(pick(c.rng, nil, nil, messageFaults(r.mode)))
 		c.drawNodeFaults()
-	case operatorCases:
+	case c.rng.IntN(3) == 0:
+		c.rounds = g.smallScript(nil)
+		c.drawRebalance()
+	default:
 		c.rounds = g.smallScript(nil)
 		c.drawMistakes()
 	}
@@ -371,7 +378,7 @@ func (r *run) endBatch(ctx context.Context, n int, kind string) error {
 	oneIn := func(n int, what string) bool { return r.world.Stream(name+", "+what).IntN(n) == 0 }
 	r.world.Reseed(name)
 	defer r.world.Perturb(name)()
-	defer func() { r.finished, r.buckets = append(r.finished, r.buckets...), nil }()
+	defer r.retire()
 	if r.phasesEnded, r.mode = n-1, budget; kind == raceCases || kind == pairwiseCases {
 		r.mode = calm
 	}

@@ -28,8 +28,11 @@ const maxNodes = 9
 const syncRealm = "realm"
 
 func (r *run) clusterConfig() cluster.Config {
-	if r.deployment == singleNode {
+	switch r.deployment {
+	case singleNode:
 		return r.singleNodeConfig()
+	case managedCluster:
+		return r.managedConfig()
 	}
 	return r.manualConfig()
 }

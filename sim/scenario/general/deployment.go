@@ -1,6 +1,7 @@
 package general
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	simnet "apus/sim/net"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
+	"apus/sim/scenario/managed"
 )
 
 // DeploymentOption selects what small cases run on.
@@ -20,23 +22,37 @@ const DeploymentOption = "deployment"
 
 // The deployments.
 const (
-	manual     = "manual"      // a cluster with drawn options, whose daemons run when the scenario says so
-	singleNode = "single-node" // the default of the container image, whose daemons run at their own intervals
+	manual         = "manual"      // a cluster with drawn options, whose daemons run when the scenario says so
+	singleNode     = "single-node" // the default of the container image, whose daemons run at their own intervals
+	managedCluster = "managed"     // what "apus cluster init" creates; see managed.go
 )
 
 // readDeployment decides on the deployment of small cases. Most options imply a manual one.
 func (r *run) readDeployment() error {
 	options := r.world.Options
+	drawn := stratified(r.world, "deployment", managedCluster, singleNode, manual)
 	forClusters := slices.DeleteFunc(slices.Sorted(maps.Keys(options)), func(name string) bool {
-		neutral := []string{DeploymentOption, LengthOption, CaseOption, VaryOption, engine.PartsOption}
+		neutral := []string{DeploymentOption, ChangeOption, LengthOption, CaseOption, VaryOption, engine.PartsOption}
 		return slices.Contains(neutral, name) || name == CasesOption && options[name] == toolCases
 	})
-	if len(forClusters) == 0 {
-		r.deployment = stratified(r.world, "deployment", singleNode, manual, manual, manual)
+	switch {
+	case options[ChangeOption] != "":
+		r.deployment = managedCluster
+	case len(forClusters) > 0:
+	case options[CaseOption]+options[CasesOption] != "" && drawn == managedCluster:
+	default:
+		r.deployment = drawn
 	}
-	err := r.choice(DeploymentOption, &r.deployment, manual, singleNode)
-	if r.deployment == singleNode && len(forClusters) > 0 {
-		return fmt.Errorf("the option %s is %s, which rules out %s=%s; remove one", DeploymentOption, singleNode, forClusters[0], options[forClusters[0]])
+	err := errors.Join(r.choice(DeploymentOption, &r.deployment, manual, singleNode, managedCluster), r.choice(ChangeOption, new(string), managed.Changes()...))
+	if r.deployment == managedCluster { // its cases depend on the operator's pace
+		forClusters = append(forClusters, slices.DeleteFunc([]string{CaseOption, CasesOption}, func(name string) bool { return options[name] == "" })...)
+	} else if options[ChangeOption] != "" {
+		forClusters = []string{ChangeOption}
+	} else if r.deployment == manual {
+		return err
+	}
+	if len(forClusters) > 0 {
+		return fmt.Errorf("the option %s is %s, which rules out %s=%s; remove one", DeploymentOption, r.deployment, forClusters[0], options[forClusters[0]])
 	}
 	return err
 }

@@ -22,10 +22,17 @@ func (r *run) stallDisk(machine string, kind daemon.Kind, req *web.Request, n in
 		daemon.ObjectServer:    {Account: names[0], Container: names[1], Object: names[2]},
 	}[kind]
 	node := slices.IndexFunc(r.cluster.Nodes(), func(n cluster.Node) bool { return n.Name == machine })
-	d, id := r.cluster.Device(node, r.cluster.Nodes()[node].Devices[0]), fmt.Sprint("stall ", r.stalls.Add(1))
+	d, id := r.cluster.Device(node, strings.SplitN(req.Path, "/", 3)[1]), fmt.Sprint("stall ", r.stalls.Add(1))
+	if d == nil { // it has been destroyed
+		return nil, func() {}
+	}
+	process := string(kind)
+	if r.operator != nil {
+		process = string(cluster.NodeUnit)
+	}
 	fired := make(chan struct{}, 1)
 	d.SetRule(id, disk.Rule{
-		Path: "**/" + r.cluster.Hasher().Hash(item).String() + "**", Process: "*/" + string(kind) + "*", Skip: n - 1, Count: 1, Stall: true, Notify: fired,
+		Path: "**/" + r.cluster.Hasher().Hash(item).String() + "**", Process: "*/" + process + "*", Skip: n - 1, Count: 1, Stall: true, Notify: fired,
 	})
 	return fired, func() { d.ClearRule(id) }
 }

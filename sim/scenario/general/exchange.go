@@ -117,9 +117,9 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		b.disrupted = true
 	}
 	for _, rec := range e.records {
-		rec.Health, rec.Interrupted = health, broken
+		rec.Health, rec.Interrupted = health, broken || e.mayFailOnce(rec, health)
 		rec.Delayed = e.request.Delays().Longest >= r.postQuorumTimeout()
-		rec.Handoffs = health == reference.Degraded && r.onlyHandoffs(e.tag())
+		rec.Handoffs = health == reference.Degraded && r.operator == nil && r.onlyHandoffs(e.tag())
 		rec.RowQueued = e.failsAllRows() || e.request.Delays().Rows >= containerUpdateTimeout || health == reference.Degraded && e.storedWithoutRow()
 		rec.Clean = interrupted && !killed && !e.disconnected
 		rec.Effect, rec.Stamp = e.effect(rec, since), e.stamp(rec)

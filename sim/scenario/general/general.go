@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -20,6 +19,7 @@ import (
 	"apus/sim/reference"
 	"apus/sim/scenario/backend"
 	"apus/sim/scenario/harness"
+	"apus/sim/scenario/managed"
 	"apus/sim/trace"
 )
 
@@ -87,6 +87,10 @@ type run struct {
 
 	shortPostQuorum bool // the proxies have harness.ShortPostQuorumTimeout
 
+	operator *managed.Operator // nil unless the deployment is managed
+	turn     chan struct{}     // is full while the clients of a managed cluster use their buckets
+	nextCase time.Duration
+
 	phasesEnded   int
 	convergedAt   time.Duration
 	changedAt     time.Time     // of the last write by a client or a daemon, on the cluster's clocks
@@ -131,7 +135,9 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		return nil, err
 	}
 	switch err = r.start(ctx); {
-	case err != nil:
+	case err != nil, r.failed():
+	case r.operator != nil:
+		err = r.runManaged(ctx)
 	case r.small:
 		err = r.runCases(ctx)
 	case r.short:
@@ -142,21 +148,36 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if err == nil && !r.failed() && w.Options[ReadOnlyOption] == "on" {
 		err = r.outlastTombstones(ctx)
 	}
-	if err == nil && !r.failed() {
+	if err == nil && !r.failed() && r.operator == nil {
 		err = r.makeMistakes(ctx)
 	}
 	r.task.abort()
 	if err != nil {
 		return nil, errors.Join(err, r.cluster.Stop())
 	}
-	if !r.failed() {
-		r.checkLeaks()
-	}
-	r.report.Violations = append(r.report.Violations, harness.Shutdown(r.cluster)...)
+	r.stop(ctx)
 	if r.failed() || w.Kept() {
 		r.report.Artifacts[trace.RequestsArtifact], err = trace.EncodeRequests(r.requests)
 	}
 	return r.report, err
+}
+
+// stop shuts the cluster down, and checks that it has released everything.
+func (r *run) stop(ctx context.Context) {
+	if r.operator != nil {
+		r.operator.Finish(ctx, r.report)
+	}
+	if !r.failed() && r.operator != nil {
+		r.checkManagedLeaks()
+	} else if !r.failed() {
+		r.checkLeaks()
+	}
+	r.report.Violations = append(r.report.Violations, harness.Shutdown(r.cluster)...)
+	if !r.failed() && r.operator != nil {
+		time.Sleep(harness.LeakTimeout)
+		synctest.Wait()
+		r.report.Violations = harness.FindLeaks(r.cluster, r.bodies, r.baseline)
+	}
 }
 
 // runFull runs all phases, and then the checks that need a repaired cluster.
@@ -208,13 +229,16 @@ func (r *run) start(ctx context.Context) error {
 	synctest.Wait()
 	r.baseline = harness.SnapshotGoroutines()
 	r.scheduler.Kill = func(machine string) { r.killProxy(ctx, machine) }
-	network := r.cluster.Client(0)
-	r.endpoint = &driver.Endpoint{Proxies: r.cluster.ProxyAddrs(), Now: r.cluster.Host(0).Clock.Now, Limited: true, Varied: true, ListingLimit: r.listingLimit, Client: &http.Client{
+	addrs := r.cluster.ProxyAddrs()
+	if r.operator != nil {
+		addrs = []string{loadBalancer}
+		if r.found(ctx); r.failed() {
+			return nil
+		}
+	}
+	r.endpoint = &driver.Endpoint{Proxies: addrs, Now: r.cluster.Host(0).Clock.Now, Limited: true, Varied: true, ListingLimit: r.listingLimit, Client: &http.Client{
 		Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport: &http.Transport{
-			DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) },
-			DisableKeepAlives: true, DisableCompression: true,
-		},
+		Transport: &http.Transport{DialContext: r.dial, DisableKeepAlives: true, DisableCompression: true},
 	}}
 	r.endpoint.S3ACL = r.s3ACL
 	r.endpoint.SyncRealm = pick(r.world.Stream("sync realm"), "", "//"+syncRealm+"/here")
@@ -224,10 +248,15 @@ func (r *run) start(ctx context.Context) error {
 		r.updateVoters(ctx, 1)
 	}
 	err := r.endpoint.Prepare(ctx)
+	if err == nil && r.operator != nil {
+		err = r.endpoint.AddDelegate(ctx)
+	}
 	if repairs := !r.short && r.deployment == manual; err == nil && repairs && r.world.Stream("new accounts").IntN(8) == 0 {
 		err = r.createAccounts(ctx)
 	}
-	time.Sleep(cacheTime)
+	if r.operator == nil { // its policies are strong
+		time.Sleep(cacheTime)
+	}
 	return err
 }
 
@@ -290,7 +319,10 @@ func (r *run) countFault(kind string) {
 
 // note adds a line to the history of every bucket.
 func (r *run) note(format string, args ...any) {
-	for _, b := range r.buckets {
+	r.mu.Lock()
+	buckets := r.buckets
+	r.mu.Unlock()
+	for _, b := range buckets {
 		b.note(format, args...)
 	}
 }

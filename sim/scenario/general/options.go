@@ -91,8 +91,8 @@ func (r *run) readMode() error {
 		return r.readCaseOptions()
 	case options[CaseOption]+options[CasesOption] != "":
 		return fmt.Errorf("the options %s and %s apply only to small cases; set the option %s to small", CaseOption, CasesOption, LengthOption)
-	case options[DeploymentOption] != "":
-		return fmt.Errorf("the option %s applies only to small cases; set the option %s to small", DeploymentOption, LengthOption)
+	case options[DeploymentOption]+options[ChangeOption] != "":
+		return fmt.Errorf("the options %s and %s apply only to small cases; set the option %s to small", DeploymentOption, ChangeOption, LengthOption)
 	case r.outageKind != "" && r.mode != beyond && (r.mode != budget || r.outageKind == ofSpace):
 		return fmt.Errorf("the option %s is %s, which the mode %s rules out; set the option %s to %s", OutagesOption, r.outageKind, r.mode, ModeOption, beyond)
 	case r.short && (r.mode == exhaustive || options[FuzzOption] == "on"):

@@ -131,6 +131,7 @@ type period struct {
 	interrupts bool // any request may get no response
 	limited    bool // a proxy skips a node that is full or unmounted
 	avoided    bool // the period is only that in which a proxy avoids a node
+	planned    bool // a managed cluster has promised to tolerate it
 	undo       func(context.Context) error
 }
 
@@ -138,6 +139,13 @@ func (o *outages) add(p *period) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.periods = append(o.periods, p)
+}
+
+// close ends a period that has nothing to undo.
+func (o *outages) close(p *period) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	p.to = o.run.world.Now() + recoveryTime
 }
 
 func (o *outages) since(t time.Duration) []*period {

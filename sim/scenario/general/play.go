@@ -103,16 +103,24 @@ func (b *bucket) playBeside(ctx context.Context, rd round, pass func()) []*excha
 	health := b.run.outages.health(begun)
 	alone := len(exchanges) == 1 && pass == nil
 	var records []*reference.Record
+	var repeats bool
 	for _, e := range exchanges {
 		b.run.scheduler.Remove(e.tag())
 		e.classify(health, begun)
 		records = append(records, e.records...)
 	}
 	for _, e := range exchanges {
-		e.checkReplicas(alone)
-		e.checkAvailability(alone, begun)
+		if b.run.operator == nil { // those checks must know when daemons work
+			e.checkReplicas(alone)
+		}
+		repeats = e.checkAvailability(alone, begun)
 	}
-	b.check(records...)
+	if b.check(records...); repeats {
+		s := b.generator.number(exchanges[0].Op)
+		s.proxy, s.repeats = exchanges[0].proxy, true
+		b.run.world.Mark("a write is repeated")
+		b.play(ctx, round{s})
+	}
 	return exchanges
 }
 

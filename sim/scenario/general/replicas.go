@@ -157,6 +157,9 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 			c.lostRow.Store(true)
 			l.lostRows.Store(w.object.String(), true)
 		}
+		if l.run.operator != nil { // the other checks must know when daemons work
+			return
+		}
 		l.noteExpiry(w, req.Header, resp.Status, queued)
 		l.checkMajority(w, req.Header, resp.Status)
 		l.noteUpdate(c, req.Header, l.run.world.Now()-begun)

@@ -23,6 +23,8 @@ type step struct {
 	// retried repeats the step with its fault at the next sub-request; see generator.retry.
 	retried bool
 	attempt int // from 0
+	// repeats reports that the step repeats a write that has failed.
+	repeats bool
 }
 
 // round holds steps that overlap, in an order that the scheduler chooses.

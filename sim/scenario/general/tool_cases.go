@@ -77,6 +77,9 @@ func (r *run) runToolCase(ctx context.Context, n int, name string) error {
 func (c *toolCase) drawRounds(rng *rand.Rand) []toolRound {
 	rounds := make([]toolRound, 4+rng.IntN(3))
 	fault := pick(rng, "", "crash", ofSpace)
+	if c.run.operator != nil { // its operator has caused the faults
+		fault = ""
+	}
 	versionedFrom := pick(rng, 0, 1, 2, len(rounds), len(rounds))
 	switch fault {
 	case "":

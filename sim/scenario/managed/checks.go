@@ -1,199 +1,179 @@
 package managed
 
 import (
-	"bytes"
+	"context"
+	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"path"
 	"slices"
+	"strings"
+	"time"
 
 	"apus/impl/client/tlsconfig"
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
 	"apus/impl/cluster/reconcile"
 	"apus/impl/host"
-	"apus/impl/ring"
-	"apus/impl/storage/health"
+	"apus/impl/tools"
+	"apus/impl/tools/clustercmd"
+	"apus/impl/tools/layout"
 )
 
-func changeOf(d *cluster.Document) change { return change{d.History[0].By, d.History[0].What} }
+const (
+	stepInterval = 20 * time.Second
+	pollInterval = 3 * time.Second
+	// convergenceBound is the time in which the cluster must become healthy after the last fault. A step takes about a minute.
+	convergenceBound = 20 * time.Minute
+)
 
-// accept checks a document that an agent takes to be committed.
-func (r *run) accept(doc *cluster.Document) {
-	text := string(doc.Encode())
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.report.Checks++
-	if r.texts[text] == doc.Version {
-		return
-	} else if doc.Version != uint64(len(r.docs)+1) {
-		r.fail("agreement", "an agent has accepted %v as version %d, after another document of version %d", changeOf(doc), doc.Version, len(r.docs))
-		return
-	}
-	r.world.Milestone("version", doc.Version, doc.History[0].By, doc.History[0].What)
-	for _, spec := range doc.Rings {
-		if file := doc.Builders[spec.Name].File; file != nil && !bytes.Equal(file, r.latest().Builders[spec.Name].File) {
-			r.changeRing(doc, spec)
+// awaitHealth repairs what only an operator can, and waits for the rest. Afterwards every member serves.
+func (o *Operator) awaitHealth(ctx context.Context, rng *rand.Rand) {
+	for end := o.world.Elapsed() + convergenceBound; !o.failed(); o.sleep(pollInterval) {
+		why := "the operator's repairs have not been accepted"
+		if o.checkSaved(); !o.repair(ctx, rng) {
+			why = o.divergence(ctx, rng)
 		}
-	}
-	r.docs, r.texts[text] = append(r.docs, doc), doc.Version
-}
-
-// changeRing gives the model the ring of a new document.
-func (r *run) changeRing(doc *cluster.Document, spec cluster.Ring) {
-	after, err := doc.Builders[spec.Name].Ring()
-	sw, failed := doc.Swift()
-	if err != nil || failed != nil {
-		panic(fmt.Sprint("a committed document cannot be used: ", err, failed))
-	}
-	if data := r.rings[spec.Name]; data != nil {
-		r.checkStep(data, after)
-		if data.ring = after; !r.survivesWithout() {
-			r.fail("last copy", "version %d drops a device with the last copy of data from the %s ring", doc.Version, spec.Name)
-		}
-		return
-	}
-	data := &ringData{name: spec.Name, ring: after, need: 1}
-	if kind, index := spec.Server(); kind == health.Objects && sw.Policies.ByIndex(index).EC != nil {
-		data.need = sw.Policies.ByIndex(index).EC.Data
-	}
-	r.rings[spec.Name] = data
-	r.fill(data)
-}
-
-// checkStep checks the change of a ring that follows the latest document.
-func (r *run) checkStep(data *ringData, after *ring.Ring) {
-	doc, before := r.latest(), data.ring
-	step := fmt.Sprintf("the step of the %s ring in version %d", data.name, doc.Version+1)
-	r.world.Mark("managed: step")
-	failed := func(dev *ring.Device) bool { return specOf(doc, r.driveOf(dev)).State == cluster.Failed }
-	rebuilds := slices.ContainsFunc(before.Devices(), failed)
-	for part := range uint32(before.Partitions()) {
-		moved := 0
-		for i := range before.Replicas() {
-			if from := before.Assigned(i, part); r.driveOf(from) != r.driveOf(after.Assigned(i, part)) {
-				if moved++; moved > 1 {
-					r.fail("two replicas", "%s moves two replicas of partition %d", step, part)
-				} else if rebuilds && !failed(from) {
-					r.fail("unsettled", "%s moves an intact replica of partition %d while failed devices are being replaced", step, part)
-				}
-			}
-		}
-	}
-	for _, n := range doc.Nodes {
-		// A machine that has lost its system disk may have done so after the reconciler has asked it.
-		if m := r.machineAt(n.IP); !m.dead && dir.IsMember(m.files()) && !m.has(data) {
-			r.fail("stale ring", "%s comes before %s has the previous ring", step, n.Name)
-		}
-	}
-	if doc.Paused {
-		r.fail("paused", "%s comes while the reconciler is paused", step)
-	} else if data.settledIn != doc.Version && !doc.Forced && !rebuilds {
-		r.fail("unsettled", "%s comes before the data has followed the previous ring", step)
-	}
-	for _, dev := range before.Devices() {
-		d := r.driveOf(dev)
-		stays := slices.ContainsFunc(after.Devices(), func(o *ring.Device) bool { return r.driveOf(o) == d })
-		for c := range d.copies {
-			if c.ring == data.name && !stays {
-				r.fail("last copy", "%s drops %s:%s before it has handed off its data", step, d.machine.name, d.name)
-			}
+		if why == "" {
+			o.resumeService()
+			return
+		} else if o.world.Elapsed() > end {
+			o.failWith(o.describe(ctx), "convergence", "%v after the last fault, %s", convergenceBound, why)
 		}
 	}
 }
 
-// has reports whether a machine has the file of the newest ring.
-func (m *machine) has(data *ringData) bool {
-	own := m.ring(data.name)
-	return own != nil && own.Equal(data.ring)
-}
-
-// savedVersion returns the version of the document on a machine's disk, or 0 if that is no committed one.
-func (r *run) savedVersion(m *machine) uint64 {
-	text, _ := host.ReadFile(m.files(), path.Join(string(dir), agent.StateDir, "document.json"), 1<<30)
-	return r.texts[string(text)]
-}
-
-func (r *run) checkDisks() {
-	for _, m := range r.machines {
-		if r.report.Checks++; dir.IsMember(m.files()) && r.savedVersion(m) == 0 {
-			r.fail("agreement", "the document on the disk of %s is none that has been committed", m.name)
+func (o *Operator) resumeService() {
+	o.note("the cluster is healthy")
+	o.checkWeights()
+	for _, end := range o.outages {
+		end()
+	}
+	o.outages, o.givingUp = nil, false
+	for _, m := range o.running() {
+		m.serving, m.leaving = true, false
+	}
+	sw, err := o.history.latest().Swift()
+	if err != nil {
+		panic(fmt.Sprint("a committed document cannot be used: ", err))
+	}
+	o.policies = nil
+	for _, p := range sw.Policies.All() {
+		policy := layout.Policy{Name: p.Name, Strong: true}
+		if p.EC != nil {
+			policy.EC = &layout.EC{Data: p.EC.Data, Parity: p.EC.Parity, Duplication: 1}
 		}
+		o.policies = append(o.policies, policy)
 	}
 }
 
-// checkHistory checks that no command has changed the document twice, or despite its refusal.
-func (r *run) checkHistory() {
-	for _, doc := range r.docs {
-		c := changeOf(doc)
-		if r.possible[c]--; r.possible[c] < 0 && c.by != "reconciler" && doc.Version > 1 {
-			r.fail("refused change", "up to version %d, the history has %v more often than the command can have succeeded", doc.Version, c)
-		}
-	}
-}
-
-// divergence returns how the cluster differs from its spec, or "".
-func (r *run) divergence() string {
-	doc := r.latest()
-	if idle, err := reconcile.Idle(doc); !idle || err != nil {
+// divergence returns why the cluster is not healthy or still changes, or "".
+func (o *Operator) divergence(ctx context.Context, rng *rand.Rand) string {
+	doc, on := o.history.latest(), o.anyMember(rng)
+	if idle, err := reconcile.Idle(doc.Document); !idle || err != nil {
 		return "the reconciler has not finished"
-	} else if len(r.repairs(r.world.Stream("divergence"))) > 0 {
-		return "the operator's repairs have not been accepted"
+	} else if on == nil {
+		return "no member is running"
 	}
-	for _, spec := range doc.Rings {
-		data := r.rings[spec.Name]
-		if !r.settled(data) {
-			return "the data has not followed the " + spec.Name + " ring"
-		}
-		weights := map[*drive]float64{}
-		for _, dev := range data.ring.Devices() {
-			if weights[r.driveOf(dev)] = dev.Weight; dev.Weight == 0 && len(data.ring.PartitionsOf(dev)) > 0 {
-				return fmt.Sprintf("%s is drained, and has partitions of the %s ring", dev.Device, spec.Name)
-			}
-		}
-		for _, m := range r.machines {
-			for _, d := range m.drives {
-				want := 0.0
-				if s := specOf(doc, d); s != nil && s.State == cluster.Active {
-					want = s.Weights[spec.Name]
-				}
-				if weights[d] != want {
-					return fmt.Sprintf("%s has the weight %g instead of %g in the %s ring", d.name, weights[d], want, spec.Name)
-				}
-			}
-		}
+	if status := o.status(ctx, on); !status.Healthy || !status.Settled {
+		o.sleep(2 * pollInterval) // the command is costly
+		return fmt.Sprintf("the status has the problems %q", status.Problems)
 	}
-	for _, m := range r.members() {
-		cert := path.Join(string(dir), agent.TLSDir, "node.pem")
-		if pair, err := tlsconfig.LoadPair(m.files(), cert, cert); err != nil || cluster.NeedsRenewal(pair.Leaf, m.clock.Now(), cluster.CertificateLifetime) {
-			return m.name + " has not renewed its certificate"
-		} else if r.savedVersion(m) != doc.Version || slices.ContainsFunc(doc.Rings, func(s cluster.Ring) bool { return !m.has(r.rings[s.Name]) }) {
-			return m.name + " lacks the newest files"
-		}
+	if idle, _ := reconcile.Idle(o.history.latest().Document); !idle { // the status may predate a change
+		return "the reconciler has not finished"
 	}
 	return ""
 }
 
-// checkAccess checks that all agents respond to a member, and none to a machine that has been removed.
-func (r *run) checkAccess() {
-	r.sleep(2 * tlsconfig.ReloadInterval)
-	for _, m := range r.machines {
-		if m.dead || !dir.IsMember(m.files()) {
-			continue
-		}
-		if got := len(r.statuses(m)); !slices.Contains(r.members(), m) {
-			if r.world.Mark("managed: a machine is locked out"); got > 0 {
-				r.fail("locked out", "%d agents respond to %s, which has been removed", got, m.name)
+// status runs "apus cluster status". It returns the zero value if that fails.
+func (o *Operator) status(ctx context.Context, m *machine) (status clustercmd.Status) {
+	if code, output := o.tool(ctx, m, "status --json"); code == tools.ExitOK && json.Unmarshal([]byte(output), &status) != nil {
+		o.fail("usage", "the output of status --json is invalid: %s", output)
+	}
+	return status
+}
+
+// checkWeights checks that the rings of a cluster that has settled match its spec, and that all members have them.
+func (o *Operator) checkWeights() {
+	doc := o.history.latest()
+	for _, spec := range doc.Rings {
+		r, weights := o.history.rings[spec.Name], map[string]float64{}
+		o.checks++
+		for _, dev := range r.Devices() {
+			if weights[dev.IP+dev.Device] = dev.Weight; dev.Weight == 0 && len(r.PartitionsOf(dev)) > 0 {
+				o.fail("convergence", "%s:%s is drained, and has partitions of the %s ring", dev.IP, dev.Device, spec.Name)
 			}
-		} else if got != len(r.latest().Nodes) {
-			r.fail("convergence", "only %d of %d agents respond to %s", got, len(r.latest().Nodes), m.name)
+		}
+		for _, m := range o.machines {
+			for _, d := range m.drives {
+				want := 0.0
+				if s := o.specOf(m, d); s != nil && s.State == cluster.Active {
+					want = s.Weights[spec.Name]
+				}
+				if got := weights[m.ip+d.name]; got != want {
+					o.fail("convergence", "%s:%s has the weight %g instead of %g in the %s ring", m.name, d.name, got, want, spec.Name)
+				}
+			}
+			if o.isMember(m) && !o.hasRing(m, spec.Name, r) {
+				o.fail("convergence", "the cluster is healthy, and %s lacks the newest %s ring", m.name, spec.Name)
+			}
 		}
 	}
 }
 
-// describe returns what each agent says about itself.
-func (r *run) describe() (text string) {
-	for _, m := range r.members() {
-		text += fmt.Sprintf("%s: %+v\n", m.name, r.statuses(m)[m.name])
+// responding returns the number of other agents that respond to a machine.
+func (o *Operator) responding(ctx context.Context, m *machine) (n int) {
+	for _, other := range o.status(ctx, m).Machines {
+		if peer := o.machineAt(other.Address); other.Up && peer != m && o.isMember(peer) {
+			n++
+		}
 	}
-	return text
+	return n
+}
+
+// dismiss checks that no agent responds to the machines that have left, and then erases their state.
+func (o *Operator) dismiss(ctx context.Context) {
+	gone := o.selected(func(m *machine) bool { return !m.down && o.node(m) == nil && o.hasAgent(m) })
+	if len(gone) == 0 || o.failed() {
+		return
+	}
+	o.sleep(2 * tlsconfig.ReloadInterval)
+	for _, m := range gone {
+		o.world.Mark("managed: a machine is locked out")
+		o.checks++
+		if n := o.responding(ctx, m); n > 0 {
+			o.fail("locked out", "%d agents respond to %s, which has been removed", n, m.name)
+		}
+		o.noted(ctx, m, "reset --force")
+		m.dead = true
+	}
+}
+
+// checkCertificates checks that all members renew their certificates when that is due, and then accept each other.
+func (o *Operator) checkCertificates(ctx context.Context) {
+	members, cert, clock := o.running(), path.Join(string(dir), agent.TLSDir, "node.pem"), o.cluster.Host(0).Clock
+	isDue := func(m *machine) bool {
+		return inspect(o, m, func(files host.FS) bool {
+			pair, err := tlsconfig.LoadPair(files, cert, cert)
+			return err != nil || cluster.NeedsRenewal(pair.Leaf, clock.Now(), cluster.CertificateLifetime)
+		})
+	}
+	o.checks++
+	for end := o.world.Elapsed() + rejoinBound; !o.failed(); o.sleep(pollInterval) {
+		if !slices.ContainsFunc(members, isDue) && o.responding(ctx, members[0]) == len(members)-1 {
+			return
+		} else if o.world.Elapsed() > end {
+			o.failWith(o.describe(ctx), "convergence", "%v after a change of the clocks, certificates are still due or refused", rejoinBound)
+		}
+	}
+}
+
+// describe returns the status as each member shows it.
+func (o *Operator) describe(ctx context.Context) string {
+	var text strings.Builder
+	for _, m := range o.running() {
+		_, output := o.tool(ctx, m, "status --verbose")
+		fmt.Fprintf(&text, "%s# apus cluster status --verbose\n%s\n", m.name, output)
+	}
+	return text.String()
 }

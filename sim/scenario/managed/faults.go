@@ -2,213 +2,276 @@ package managed
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
+	"apus/faults/plan"
 	"apus/impl/cluster/agent"
 	"apus/impl/host"
+	"apus/sim/cluster"
 	"apus/sim/disk"
 	simnet "apus/sim/net"
 )
 
-const day = 24 * time.Hour
+const (
+	day = 24 * time.Hour
+	// agents matches the processes of all agents.
+	agents = "*/agent#*"
+	// rejoinBound is the time in which an agent must catch up. It exceeds the faults of agents in one change.
+	rejoinBound = 3 * time.Minute
+)
 
-func (r *run) noteFault(kind string, args ...any) {
-	r.report.Faults[kind]++
-	r.world.Milestone(kind, args...)
+// beginOutage tells the clients that a machine fails, or a majority if that is nil.
+func (o *Operator) beginOutage(kind string, m *machine) (end func()) {
+	name := ""
+	if m != nil {
+		name = m.name
+	}
+	o.clients.CountFault(kind)
+	o.note("fault begins: %s %s", kind, name)
+	return o.clients.Outage(kind, name)
 }
 
-// injectFault returns when a random fault is over.
-func (r *run) injectFault(rng *rand.Rand) {
-	m, id, lasts := pick(rng, r.machines...), r.unique("fault "), between(rng, time.Second, 30*time.Second)
-	system, mode := m.disks.Disk("/"), pick(rng, disk.DropUnsynced, disk.RandomSubset, disk.KeepMetadata)
-	kind := pick(rng, "partition", "partition", "partition", "net-reset", "kill", "power-cut", "crash-point", "blackout", "disk-eio", "lost-renames", "pause", "clock-jump", "months-pass")
-	r.noteFault(kind, m.name, lasts)
-	switch kind {
-	case "partition":
-		r.partition(rng, m, lasts)
-	case "net-reset":
-		r.net.SetRule(id, simnet.Rule{Kind: simnet.Reset, To: m.ip, Both: true, AfterBytes: rng.Int64N(30_000), P: 0.5})
-		r.sleep(lasts)
-	case "kill":
-		for _, p := range m.processes {
-			p.kill(simnet.Killed)
-		}
-	case "power-cut":
-		r.outage(mode, lasts, m)
-	case "crash-point": // in the middle of the next writes
-		system.SetCrashAt(system.Ops() + 1 + rng.Int64N(30))
-		for end := r.world.Elapsed() + lasts; r.world.Elapsed() < end && !system.Crashed(); {
-			r.sleep(100 * time.Millisecond)
-		}
-		r.outage(mode, time.Second, m)
-	case "blackout":
-		r.outage(mode, lasts/4, r.machines...)
-	case "disk-eio":
-		system.SetRule(id, disk.Rule{Ops: pick(rng, disk.OpPersistent, disk.OpWrite, disk.OpSync, disk.OpSyncDir), Prob: pick(rng, 0.2, 1), Err: host.ErrIO})
-		r.sleep(lasts)
-	case "lost-renames":
-		r.loseRenames(m, id)
-	case "pause":
-		r.net.SetRule(id, simnet.Rule{Kind: simnet.Pause, From: m.ip})
-		system.SetRule(id, disk.Rule{Stall: true})
-		m.pauses++
-		r.sleep(lasts)
-		m.pauses--
-	case "clock-jump":
-		by := pick(rng, time.Minute, time.Hour, 2*day, 120*day) * pick[time.Duration](rng, 1, -1)
-		m.clock.Step(by)
-		r.sleep(lasts)
-		m.clock.Step(-by)
-	case "months-pass": // certificates become due for renewal, or expire
-		by := between(rng, 50*day, 150*day)
-		for _, m := range r.machines {
-			m.clock.Step(by)
-		}
+func (o *Operator) cutPower(m *machine, mode disk.CutMode) {
+	if m.down = true; m.connections > 0 {
+		o.clients.Interrupt()
 	}
-	r.net.ClearRule(id)
-	system.ClearRule(id)
+	o.cluster.CutPower(m.index, mode)
+	o.checkSaved()
 }
 
-// partition separates a machine, and perhaps some others, from the rest.
-func (r *run) partition(rng *rand.Rand, m *machine, lasts time.Duration) {
-	side, both := []*machine{m, pick(rng, m, pick(rng, r.machines...))}, rng.IntN(4) > 0
-	for _, a := range side {
-		for _, b := range r.machines {
-			if id := r.unique("partition "); !slices.Contains(side, b) {
-				r.net.SetRule(id, simnet.Rule{Kind: simnet.Partition, From: a.ip, To: b.ip, Both: both})
-				r.cuts[[2]*machine{a, b}]++
-				defer func() { r.net.ClearRule(id); r.cuts[[2]*machine{a, b}]-- }()
-			}
-		}
+// boot starts a machine, and waits until its servers run if they did before.
+func (o *Operator) boot(m *machine) {
+	o.cluster.Boot(m.index)
+	if m.serving && !o.await(time.Minute, func() bool { return o.cluster.Serves(m.index) }) {
+		o.fail("convergence", "the servers of %s have not started", m.name)
 	}
-	r.sleep(lasts)
+	m.down = false
 }
 
-// loseRenames makes a change while only the leader can sync its directories. The other agents restart, and read files
-// that a blackout then undoes.
-func (r *run) loseRenames(m *machine, id string) {
-	if m.off {
-		return
-	}
-	leader := r.statuses(m)[m.name].Leader
-	n := r.latest().Member(leader)
-	if n == nil {
-		return
-	}
-	for _, other := range r.machines {
-		if d := other.disks.Disk("/"); other.ip != n.IP {
-			d.SetRule(id, disk.Rule{Ops: disk.OpSyncDir, Err: host.ErrIO})
-			defer d.ClearRule(id)
-		}
-	}
-	on := r.machineAt(n.IP)
-	r.task(func() { r.command(on, "token", "token") })
-	r.sleep(time.Second / 2)
-	for _, p := range on.processes {
-		if strings.Contains(p.name, "/command#") { // or the leader would repeat the proposal, which needs another sync
-			p.kill(simnet.Killed)
-		}
-	}
-	r.sleep(3 * time.Second)
-	r.outage(disk.DropUnsynced, time.Second/2, r.machines...)
-}
-
-func (r *run) outage(mode disk.CutMode, lasts time.Duration, machines ...*machine) {
-	for _, m := range machines {
-		r.cutPower(m, mode)
-	}
-	r.sleep(lasts)
-	for _, m := range machines {
-		m.off = m.dead
-	}
-}
-
-// loseHardware destroys a disk, a system disk or a machine, provided that the cluster must survive that.
-func (r *run) loseHardware(rng *rand.Rand) {
-	m := pick(rng, r.members()...)
-	d := pick(rng, m.drives...)
-	switch kind := rng.IntN(5); {
-	case !r.latest().Built():
-	case kind == 4:
-		r.lockOut(pick(rng, r.members()...), m)
-	case kind < 2:
-		r.loseMachine(m, kind == 0)
-	case d.broken || specOf(r.latest(), d) == nil || !r.survivesWithout(d):
-	case kind == 2:
-		r.noteFault("disk-lost", m.name, d.name)
-		m.disks.Unmount(d.path())
-		d.broken, d.copies = true, nil
+// awaitMoment returns at a random time of a change. That is most often soon after a ring or the document has changed.
+func (o *Operator) awaitMoment(rng *rand.Rand) {
+	before := o.history.latest()
+	switch rng.IntN(4) {
+	case 0:
+		o.sleep(between(rng, 0, time.Minute))
+	case 1:
+		o.await(time.Minute, func() bool { return o.history.latest().Version > before.Version+1 })
 	default:
-		r.noteFault("disk-swapped", m.name, d.name)
-		m.disks.Unmount(d.path())
-		r.mountDrive(rng, m, d.name)
-		r.change(rng, "replace "+m.name+":"+d.name)
+		o.await(time.Minute, func() bool { return o.history.latest().RingsVersion != before.RingsVersion })
 	}
+	o.sleep(between(rng, 0, pick(rng, 10*time.Millisecond, time.Second, 20*time.Second, 40*time.Second)))
 }
 
-// lockOut locks out a machine that is running. The operator reinstalls it later.
-func (r *run) lockOut(on, m *machine) {
-	if on != m && r.canSpare(m) {
-		r.command(on, "lock-out "+m.name, "lock-out --yes "+m.name)
-	}
-}
-
-// canSpare reports whether the agents keep their quorum without a machine.
-func (r *run) canSpare(m *machine) bool {
-	if m.off || m.leaving || !slices.Contains(r.members(), m) || !r.latest().Built() {
-		return false
-	}
-	doc, statuses := r.latest(), r.statuses(m)
-	for _, n := range doc.Nodes {
-		voters := slices.DeleteFunc(slices.Clone(statuses[n.Name].Voters), func(id uint64) bool {
-			voter := doc.Member(id)
-			return voter == nil || r.machineAt(voter.IP).leaving
-		})
-		if len(voters) < 3 || len(voters) < len(statuses[n.Name].Voters) { // also if the node does not respond
-			return false
-		}
-	}
-	return !m.leaving
-}
-
-// loseMachine destroys a whole machine or its system disk, unless the data or the quorum of the agents depends on it.
-func (r *run) loseMachine(m *machine, whole bool) {
-	if !r.canSpare(m) || whole && !r.survivesWithout(m.drives...) {
+// disturbMachine lets one machine fail, or all lose power. It returns when the fault is over, or the machine has been given up.
+func (o *Operator) disturbMachine(ctx context.Context, rng *rand.Rand) {
+	o.awaitMoment(rng)
+	m, lasts := o.anyMember(rng), between(rng, 5*time.Second, 50*time.Second)
+	mode := pick(rng, disk.DropUnsynced, disk.RandomSubset, disk.KeepMetadata)
+	if m == nil || o.failed() {
 		return
 	}
-	if !whole {
-		r.reinstall(m)
+	switch kind := pick(rng, "kill", "kill", "power-cut", "crash-point", "pause", "pause", "machine-lost", "machine-lost", "restore", "restore", "restore", "reinstall", "blackout", "lost-renames"); kind {
+	case "blackout":
+		o.blackout(mode, lasts/10)
+	case "lost-renames":
+		o.loseRenames(ctx, m)
+	case "restore", "reinstall":
+		o.replaceSystem(rng, m, kind == "restore")
+	case "machine-lost":
+		o.withdraw(m)
+		o.outages = append(o.outages, o.beginOutage("power-cut", m))
+		o.cutPower(m, mode)
+		o.sleep(lasts)
+		o.clients.CountFault(kind)
+		m.dead = true
+	default:
+		o.interrupt(ctx, m, kind, mode, lasts, 1+rng.Int64N(30))
+	}
+}
+
+// interrupt takes a machine away for a time. A crash-point is a power cut after some operations on its system disk.
+func (o *Operator) interrupt(ctx context.Context, m *machine, kind string, mode disk.CutMode, lasts time.Duration, operations int64) {
+	serving := m.serving
+	if kind != "kill" { // its clients would wait for minutes
+		o.withdraw(m)
+	}
+	if system := o.cluster.SystemDisk(m.index); kind == "crash-point" {
+		defer o.beginOutage("power-cut", m)()
+		system.SetCrashAt(system.Ops() + operations)
+		o.await(lasts, system.Crashed)
+	} else {
+		defer o.beginOutage(kind, m)()
+	}
+	switch kind {
+	case "kill":
+		if m.down = true; m.connections > 0 {
+			o.clients.Interrupt()
+		}
+		o.cluster.Kill(m.index, cluster.AgentUnit)
+		o.cluster.Kill(m.index, cluster.NodeUnit)
+		o.sleep(lasts)
+	case "pause":
+		m.down = true
+		resume, err := o.cluster.Apply(ctx, plan.Event{Kind: kind, Target: m.name, For: lasts})
+		if o.sleep(lasts); err == nil {
+			err = resume(ctx)
+		}
+		if err != nil {
+			panic(err) // the event is valid
+		}
+	default:
+		o.cutPower(m, mode)
+		o.sleep(lasts)
+	}
+	m.serving = serving && !m.leaving
+	o.boot(m)
+	o.note("fault ends: %s %s", kind, m.name)
+}
+
+func (o *Operator) blackout(mode disk.CutMode, lasts time.Duration) {
+	defer o.beginOutage("power-cut", nil)()
+	powered := o.selected(func(m *machine) bool { return !m.down })
+	for _, m := range powered {
+		o.cutPower(m, mode)
+	}
+	o.sleep(lasts)
+	for _, m := range powered {
+		o.cluster.Boot(m.index)
+	}
+	for _, m := range powered {
+		o.boot(m)
+	}
+}
+
+// loseRenames makes a change while only one agent can sync its directories. The others restart, and read files
+// that a blackout then undoes.
+func (o *Operator) loseRenames(ctx context.Context, m *machine) {
+	id := o.unique("fault ")
+	o.clients.CountFault("lost-renames")
+	for _, other := range o.running() {
+		if d := o.cluster.SystemDisk(other.index); other != m {
+			d.SetRule(id, disk.Rule{Ops: disk.OpSyncDir, Err: host.ErrIO, Process: agents})
+		}
+	}
+	killed, kill := context.WithTimeout(ctx, time.Second/2) // or its agent would repeat the proposal, which needs another sync
+	defer kill()
+	o.command(killed, m, "token", "token")
+	o.sleep(3 * time.Second)
+	o.blackout(disk.DropUnsynced, time.Second/2)
+	for _, other := range o.machines {
+		o.cluster.SystemDisk(other.index).ClearRule(id)
+	}
+}
+
+func (o *Operator) takeSnapshots(rng *rand.Rand) {
+	for _, m := range o.running() {
+		d := o.cluster.SystemDisk(m.index).Snapshot(pick(rng, disk.KeepAll, disk.DropUnsynced))
+		m.snapshots = append(m.snapshots, snapshot{d, m.identity, o.savedVersion(m)})
+	}
+}
+
+// replaceSystem gives a machine an earlier state of its system disk, or an empty one. It counts as down until the cluster is healthy.
+func (o *Operator) replaceSystem(rng *rand.Rand, m *machine, restores bool) {
+	o.withdraw(m)
+	o.outages = append(o.outages, o.beginOutage("power-cut", m))
+	o.cutPower(m, disk.RandomSubset)
+	o.sleep(between(rng, time.Second, 10*time.Second))
+	if !restores || len(m.snapshots) == 0 {
+		o.clients.CountFault("system-disk-lost")
+		o.note("%s is installed again", m.name)
+		o.cluster.ReplaceSystemDisk(m.index, nil)
+		o.boot(m)
 		return
 	}
-	r.cutPower(m, disk.DropUnsynced)
-	r.noteFault("machine-lost", m.name)
-	if m.dead = true; m == r.machines[0] {
-		r.world.Mark("managed: the first machine is lost")
+	s, newest := pick(rng, m.snapshots...), o.history.latest().Version
+	o.clients.CountFault("system-disk-restored")
+	o.note("%s is restored from a snapshot with version %d", m.name, s.version)
+	o.cluster.ReplaceSystemDisk(m.index, s.disk.Snapshot(disk.KeepAll))
+	obsolete := s.identity != m.identity
+	m.identity, m.excluded = s.identity, true
+	defer func() { m.excluded = false }()
+	if o.boot(m); obsolete { // the operator has to join it again
+		o.sleep(between(rng, 10*time.Second, time.Minute))
+		return
 	}
-	for _, d := range m.drives {
-		d.broken, d.copies = true, nil
+	o.checks++
+	if !o.await(rejoinBound, func() bool { return o.savedVersion(m) >= newest || o.node(m) == nil }) {
+		o.fail("rejoin", "%v after %s was restored from a snapshot, its agent has version %d instead of %d", rejoinBound, m.name, o.savedVersion(m), newest)
 	}
 }
 
-// reinstall gives a machine an empty system disk.
-func (r *run) reinstall(m *machine) {
-	r.cutPower(m, disk.DropUnsynced)
-	r.noteFault("system-disk-lost", m.name)
-	r.installSystem(m)
-	m.off = false
-}
-
-// statuses returns the responses of the members to a client on a machine.
-func (r *run) statuses(m *machine) (all map[string]agent.Status) {
-	doc := r.latest()
-	r.execute(m, "client", func(ctx context.Context, h *host.Host) {
-		if c, err := agent.NewClient(h, dir); err == nil {
-			defer c.Close()
-			all, _ = c.Statuses(ctx, doc)
+// disturbAgents lets some agents fail for a time. A command may meet the start of the fault.
+func (o *Operator) disturbAgents(ctx context.Context, rng *rand.Rand) {
+	o.sleep(between(rng, 0, time.Minute))
+	m, id, lasts := o.anyMember(rng), o.unique("fault "), between(rng, time.Second, 25*time.Second)
+	if m == nil || o.failed() {
+		return
+	}
+	victims, kind := []*machine{m, pick(rng, m, o.anyMember(rng))}, pick(rng, "partition", "partition", "net-reset", "kill", "disk-eio")
+	if rng.IntN(2) == 0 {
+		defer o.beside(func() { o.command(ctx, pick(rng, m, o.anyMember(rng)), "token", "token") })()
+		o.sleep(between(rng, 0, 10*time.Millisecond))
+	}
+	o.clients.CountFault("agent-" + kind)
+	o.note("fault of the agents of %s and %s for %v: %s", victims[0].name, victims[1].name, lasts, kind)
+	network := o.cluster.Network()
+	for i, v := range slices.Compact(victims) {
+		switch id := fmt.Sprint(id, ".", i); kind {
+		case "partition":
+			defer o.partition(v, victims, rng.IntN(4) > 0)()
+		case "net-reset":
+			network.SetRule(id, simnet.Rule{Kind: simnet.Reset, To: v.ip, Port: agent.Port, Both: true, AfterBytes: rng.Int64N(30_000), P: 0.5})
+			defer network.ClearRule(id)
+		case "kill":
+			o.cluster.Kill(v.index, cluster.AgentUnit)
+			defer o.startAgent(v)
+		case "disk-eio":
+			system := o.cluster.SystemDisk(v.index)
+			system.SetRule(id, disk.Rule{Ops: pick(rng, disk.OpPersistent, disk.OpWrite, disk.OpSync, disk.OpSyncDir), Prob: pick(rng, 0.2, 1), Err: host.ErrIO, Process: agents})
+			defer func() { o.cluster.SystemDisk(v.index).ClearRule(id) }()
 		}
-	})
-	return all
+	}
+	o.sleep(lasts)
+}
+
+func (o *Operator) startAgent(m *machine) {
+	if !m.down { // otherwise it starts with its machine
+		o.cluster.StartUnit(m.index, cluster.AgentUnit)
+	}
+}
+
+// partition separates the agent of a machine from those that are not on its side, in both directions or in one.
+func (o *Operator) partition(m *machine, side []*machine, both bool) (heal func()) {
+	var ids []string
+	for _, other := range o.selected(func(other *machine) bool { return !slices.Contains(side, other) }) {
+		id := o.unique("partition ")
+		o.cluster.Network().SetRule(id, simnet.Rule{Kind: simnet.Partition, From: m.ip, To: other.ip, Port: agent.Port, Both: both})
+		ids = append(ids, id)
+	}
+	return func() {
+		for _, id := range ids {
+			o.cluster.Network().ClearRule(id)
+		}
+	}
+}
+
+// disturbClocks may let months pass or the clock of one machine jump, after which the certificates must become valid again.
+func (o *Operator) disturbClocks(ctx context.Context, rng *rand.Rand) {
+	switch n := rng.IntN(4); {
+	case n == 0 && o.world.Part("months pass"):
+		o.clients.CountFault("months-pass")
+		o.cluster.AdvanceClocks(between(rng, 50*day, 150*day))
+	case n == 1 && o.world.Part("a clock jumps"):
+		m, by := o.anyMember(rng), pick(rng, time.Minute, time.Hour, 2*day, 120*day)*pick[time.Duration](rng, 1, -1)
+		o.clients.CountFault("clock-jump")
+		o.cluster.StepClock(m.index, by)
+		o.sleep(between(rng, time.Second, 30*time.Second))
+		o.cluster.StepClock(m.index, -by)
+	default:
+		return
+	}
+	o.checkCertificates(ctx)
 }

@@ -3,182 +3,197 @@ package managed
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
+	"net"
 	"path"
 	"slices"
+	"sync"
 	"time"
 
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
 	"apus/impl/host"
+	"apus/impl/ring"
 	"apus/sim/disk"
-	"apus/sim/engine"
-	simnet "apus/sim/net"
 )
 
 const (
 	dir       = agent.Dir(cluster.DefaultDir)
 	drivesDir = "/srv/node"
-	release   = "simulated"
 )
 
-// machine is a simulated computer. It implements clustercmd.System, with services that start once it is a member.
+// machine is what the operator knows of a computer.
 type machine struct {
-	world     *engine.World
-	name, ip  string
-	clock     *engine.Clock
-	disks     *disk.Machine
-	drives    []*drive
-	processes []*process
-	pauses    int
-	// off means that it has no power, and dead that it never will.
-	off, dead bool
-	// wanted means that it should join, and leaving that an operator has tried to remove it.
+	index    int
+	name, ip string
+	drives   []*drive
+	// down means that it has no power, hangs or runs no services, and dead that the operator has given it up.
+	down, dead bool
+	// wanted means that it should be a member, and leaving that the operator has tried to remove it.
 	wanted, leaving bool
+	// excluded keeps the operator from touching it yet, although its agent is no member.
+	excluded bool
+	// serving means that the load balancer uses it. connections counts those of clients.
+	serving     bool
+	connections int
+	// identity is that on its system disk. joins counts the identities that it has had.
+	identity  identity
+	joins     int
+	snapshots []snapshot
 }
 
-func (m *machine) Release() string                                   { return release }
-func (m *machine) HostName() string                                  { return m.name }
-func (m *machine) Grant(string, ...string) error                     { return nil }
-func (m *machine) Start(context.Context, string, bool) (bool, error) { return true, nil }
-func (m *machine) Stop(context.Context, string, bool) error          { return nil }
-func (m *machine) BecomeOwner(string) error                          { return nil }
-
-// Write takes a line of the machine's log.
-func (m *machine) Write(line []byte) (int, error) {
-	m.world.Note("log", m.name, string(line))
-	return len(line), nil
+// identity says when an agent has become a member.
+type identity struct {
+	join     int // see machine.joins
+	recovery int // the number of recoveries before it
 }
 
-func (m *machine) files() host.FS { return m.disks.Inspector("checker") }
-
-// process is one run of a program.
-type process struct {
-	name   string
-	fs     *disk.Process
-	net    *simnet.Process
-	cancel context.CancelFunc
-	killed bool
+// snapshot is an earlier state of a system disk.
+type snapshot struct {
+	disk     *disk.Disk
+	identity identity
+	version  uint64
 }
 
-func (r *run) addMachine(rng *rand.Rand) *machine {
-	n := len(r.machines) + 1
-	m := &machine{world: r.world, name: fmt.Sprint("store", n), ip: fmt.Sprint("10.0.0.", n), clock: r.world.Clock(between(rng, 0, time.Second/2))}
-	m.disks, r.machines = disk.NewMachine(m.clock), append(r.machines, m)
-	r.installSystem(m)
-	for range 1 + rng.IntN(2) {
-		r.mountDrive(rng, m, r.unique("d"))
-	}
-	r.supervise(m, "agent", func(ctx context.Context, h *host.Host) error {
-		return agent.Run(ctx, h, agent.Config{Dir: dir, Release: release, Accepted: r.accept, Query: r.query(m)})
-	})
-	r.supervise(m, "servers", r.serve(m))
-	return m
-}
-
-// installSystem gives a machine an empty system disk.
-func (r *run) installSystem(m *machine) {
-	name := r.unique(m.name + "/system")
-	latency := disk.Latency{Sync: 2 * time.Millisecond, Tail: 20 * time.Microsecond}
-	before := m.disks
-	m.disks = disk.NewMachine(m.clock)
-	m.disks.Mount("/", disk.New(name, r.world.Stream(name), disk.Config{Latency: latency, Trace: r.world.Trace}))
-	for _, at := range before.Mounts() {
-		if at != "/" {
-			m.disks.Mount(at, before.Disk(at))
-		}
-	}
-}
-
-// mountDrive mounts an empty disk.
-func (r *run) mountDrive(rng *rand.Rand, m *machine, name string) string {
-	d := &drive{machine: m, name: name, copies: map[replica]bool{}, passes: map[string]pass{}, mounted: time.Now()}
-	m.drives = append(slices.DeleteFunc(m.drives, func(o *drive) bool { return o.name == name }), d)
-	m.disks.Mount(d.path(), disk.New(name, r.world.Stream(name), disk.Config{Size: pick[int64](rng, 100, 100, 200, 400) << 30}))
-	return d.path()
-}
+// drive is a disk for data.
+type drive struct{ name string }
 
 func (d *drive) path() string { return path.Join(drivesDir, d.name) }
 
-// supervise keeps a program running while its machine is a member and has power, as a service manager does.
-func (r *run) supervise(m *machine, name string, program func(context.Context, *host.Host) error) {
-	r.processes.Go(func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		for ; !r.over && !m.dead; r.sleep(time.Second) {
-			if !m.off && dir.IsMember(m.files()) {
-				r.execute(m, name, func(ctx context.Context, h *host.Host) { h.Log.Info("exited", "error", program(ctx, h)) })
-			}
-		}
+// mountDrive gives a machine another empty disk.
+func (o *Operator) mountDrive(rng *rand.Rand, m *machine) *drive {
+	d := &drive{name: fmt.Sprint("d", len(m.drives)+1)}
+	m.drives = append(m.drives, d)
+	o.format(rng, m, d)
+	return d
+}
+
+// format mounts an empty disk in the place of a drive. It is small, because the files of its ballast cost time.
+func (o *Operator) format(rng *rand.Rand, m *machine, d *drive) {
+	o.cluster.MountDisk(m.index, d.name, pick[int64](rng, 128, 128, 256)<<20)
+	o.history.forgetItems()
+}
+
+// inspect calls read with the files of a machine.
+func inspect[T any](o *Operator, m *machine, read func(host.FS) T) T {
+	files := o.cluster.Inspect(m.index)
+	defer files.(*disk.Process).Fence()
+	return read(files)
+}
+
+// hasAgent reports whether a machine has the state of an agent, which may be obsolete.
+func (o *Operator) hasAgent(m *machine) bool { return inspect(o, m, dir.IsMember) }
+
+// hasRing reports whether a machine has the file of a ring.
+func (o *Operator) hasRing(m *machine, name string, want *ring.Ring) bool {
+	return inspect(o, m, func(files host.FS) bool {
+		own, err := ring.Load(files, path.Join(string(dir), name+".ring.gz"))
+		return err == nil && own.Equal(want)
 	})
 }
 
-// execute runs a program in a new process, and reports whether it has exited without being killed. It must then have released everything.
-func (r *run) execute(m *machine, name string, program func(context.Context, *host.Host)) bool {
-	ctx, cancel := context.WithCancel(context.Background())
-	name = r.unique(m.name + "/" + name + "#")
-	p := &process{name: name, fs: m.disks.Process(name), net: r.net.Process(name, m.ip), cancel: cancel}
-	m.processes = append(m.processes, p)
-	log := slog.New(slog.NewTextHandler(m, nil)).With("process", name)
-	r.unlocked(func() {
-		program(ctx, &host.Host{Name: m.name, FS: p.fs, Net: p.net, Clock: m.clock, Log: log})
-		time.Sleep(time.Millisecond) // for goroutines that have been told to close a connection
-	})
-	m.processes = slices.DeleteFunc(m.processes, func(o *process) bool { return o == p })
-	if p.killed {
+// node returns the entry of a machine in the newest document, or nil.
+func (o *Operator) node(m *machine) *cluster.Node {
+	n, _, _ := o.history.latest().Split(m.ip)
+	return n
+}
+
+// specOf returns the entry of a drive in the newest document, or nil.
+func (o *Operator) specOf(m *machine, d *drive) *cluster.Disk {
+	if n := o.node(m); n != nil {
+		return n.Disk(d.name)
+	}
+	return nil
+}
+
+func (o *Operator) machineAt(ip string) *machine {
+	return o.machines[slices.IndexFunc(o.machines, func(m *machine) bool { return m.ip == ip })]
+}
+
+func (o *Operator) selected(keep func(*machine) bool) []*machine {
+	return slices.DeleteFunc(slices.Clone(o.machines), func(m *machine) bool { return !keep(m) })
+}
+
+// isMember reports whether a machine has an agent that the newest document lists.
+func (o *Operator) isMember(m *machine) bool {
+	if n := o.node(m); m.dead || n == nil || n.ID == 0 {
 		return false
 	}
-	for _, f := range p.fs.OpenFiles() {
-		r.fail("leak", "%s has left %s open: %s", name, f.Path, f.Stack)
+	return m.identity == identity{m.joins, o.history.recoveries()} && o.hasAgent(m)
+}
+
+// running returns the members that are up.
+func (o *Operator) running() []*machine {
+	return o.selected(func(m *machine) bool { return !m.down && o.isMember(m) })
+}
+
+// active returns the machines that take data, and have not been given up.
+func (o *Operator) active() []*machine {
+	return o.selected(func(m *machine) bool {
+		n := o.node(m)
+		return n != nil && !m.dead && n.Stores()
+	})
+}
+
+// neededMachines returns the number of machines with which every ring survives the loss of one.
+func (o *Operator) neededMachines() (n int) {
+	for _, r := range o.history.latest().Rings {
+		n = max(n, r.Replicas)
 	}
-	for _, c := range r.net.Conns() {
-		if c.DialerProc == name && c.DialerOpen || c.ListenerProc == name && c.ListenerOpen {
-			r.fail("leak", "%s has left a connection open: %v", name, c)
+	return n
+}
+
+// spares returns the machines that have never joined.
+func (o *Operator) spares() []*machine {
+	return o.selected(func(m *machine) bool { return !m.wanted && !m.dead })
+}
+
+// Dial is the load balancer. It connects a client to a port of any machine that serves, and waits while there is none.
+func (o *Operator) Dial(ctx context.Context, from host.Net, port string) (net.Conn, error) {
+	for ; ctx.Err() == nil; _ = host.Sleep(ctx, 100*time.Millisecond) {
+		m := o.choose()
+		if m == nil {
+			continue
 		}
-	}
-	p.kill(simnet.Killed)
-	return true
-}
-
-func (p *process) kill(how simnet.Death) {
-	p.killed = true
-	p.net.Fence(how)
-	p.fs.Fence()
-	p.cancel()
-}
-
-func (r *run) cutPower(m *machine, mode disk.CutMode) {
-	for _, p := range m.processes {
-		p.kill(simnet.PowerLost)
-	}
-	r.net.PowerOff(m.ip)
-	m.off, m.disks = true, m.disks.PowerCut(mode)
-	r.checkDisks()
-}
-
-// shutDown stops all processes as SIGTERM does.
-func (r *run) shutDown() {
-	r.over = true
-	for _, m := range r.machines {
-		for _, p := range m.processes {
-			p.cancel()
+		release := sync.OnceFunc(func() {
+			o.mu.Lock()
+			defer o.mu.Unlock()
+			m.connections--
+		})
+		conn, err := from.Dial(ctx, net.JoinHostPort(m.ip, port))
+		if err != nil {
+			release()
+			return nil, err
 		}
+		return balancedConn{conn, release}, nil
 	}
-	r.unlocked(r.processes.Wait)
+	return nil, ctx.Err()
 }
 
-// machineAt returns the machine with an address.
-func (r *run) machineAt(ip string) *machine {
-	return r.machines[slices.IndexFunc(r.machines, func(m *machine) bool { return m.ip == ip })]
+func (o *Operator) choose() *machine {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	serving := o.selected(func(m *machine) bool { return m.serving && !m.down })
+	if len(serving) == 0 {
+		return nil
+	}
+	m := pick(o.route, serving...)
+	m.connections++
+	return m
 }
 
-// members returns the live machines that are in the newest document, and know it.
-func (r *run) members() (all []*machine) {
-	for _, n := range r.latest().Nodes {
-		if m := r.machineAt(n.IP); !m.dead && dir.IsMember(m.files()) {
-			all = append(all, m)
-		}
-	}
-	return all
+type balancedConn struct {
+	net.Conn
+	release func()
+}
+
+func (c balancedConn) Close() error {
+	defer c.release()
+	return c.Conn.Close()
+}
+
+// withdraw takes a machine out of the load balancer, and waits for the requests that it is serving.
+func (o *Operator) withdraw(m *machine) {
+	m.serving = false
+	o.await(time.Hour, func() bool { return m.connections == 0 })
 }

@@ -1,7 +1,20 @@
-// Package managed holds the scenario that tests managed clusters.
+// Package managed operates a managed cluster for the general simulation, whose clients use it meanwhile.
 //
-// The agents and the commands of "apus cluster" are the production code, on simulated machines. The storage servers
-// are a model (data.go), in which each partition holds one item.
+// The operator runs the commands of "apus cluster" as the manual says, and waits for a healthy cluster between two changes.
+// During each change one machine may fail, and any number of agents, on which the servers must not depend.
+//
+// # Violations
+//
+//   - managed/agreement: Agents have accepted different documents with one version, or one has skipped a version.
+//   - managed/foreign: An agent has accepted a document from before or after a recovery in which it had no part.
+//   - managed/lost change: A command has succeeded, and its change is not in the history.
+//   - managed/refused change: A change is in the history although its command was refused, or "history" did not show it afterwards.
+//   - managed/rejoin: An agent whose system disk was restored from a snapshot has not caught up by itself.
+//   - managed/two replicas, managed/stale ring, managed/paused, managed/unsettled: A step of a ring has moved two replicas of
+//     a partition, or has come before all machines had the last ring, during a pause, or before the data had followed.
+//   - managed/convergence: The cluster does not become healthy, match its spec or renew its certificates.
+//   - managed/locked out: An agent responds to a machine that has been removed.
+//   - managed/usage, managed/init: A command line is invalid, or the cluster cannot be created.
 package managed
 
 import (
@@ -11,139 +24,207 @@ import (
 	"sync"
 	"time"
 
-	"apus/impl/cluster"
+	"apus/impl/tools/layout"
+	"apus/sim/cluster"
 	"apus/sim/engine"
-	simnet "apus/sim/net"
 )
 
-const (
-	// faultPhase is the time for which operators and faults change the cluster.
-	faultPhase = 4 * time.Minute
-	// convergenceBound is the time that the cluster then has to match its spec. A step takes about 40 seconds.
-	convergenceBound = 20 * time.Minute
-	operators        = 2
-)
+// Machines is the number of simulated machines. Those that have not joined run nothing.
+const Machines = 8
 
-// run is the state of one seed.
-type run struct {
-	world     *engine.World
-	net       *simnet.Network
-	tasks     sync.WaitGroup
-	processes sync.WaitGroup
+// Clients is what the operator tells the scenario. Only ForgetData may block.
+type Clients interface {
+	// Outage records that a machine is down, or with an empty name a majority, until end is called.
+	Outage(kind, machine string) (end func())
+	// Interrupt records that the requests in progress may get no response.
+	Interrupt()
+	// ForgetData returns once the clients no longer rely on what they have written.
+	ForgetData()
+	Note(text string)
+	CountFault(kind string)
+	Violate(engine.Violation)
+	Failed() bool
+}
+
+// Operator is the operator of a cluster, its load balancer, and the source of its faults.
+type Operator struct {
+	world   *engine.World
+	clients Clients
+	cluster *cluster.Cluster
+	changes []*change
+	route   *rand.Rand
 
 	// mu guards the fields below, and the machines. A task holds it except while it waits.
 	mu       sync.Mutex
-	report   engine.Report
 	machines []*machine
 	serial   int
-	// calm is set after the fault phase, and over after the last check.
-	calm, over bool
-	// cuts counts the network partitions between two machines.
-	cuts map[[2]*machine]int
-	// docs holds the committed documents in the order of their versions, and texts their encodings.
-	docs  []*cluster.Document
-	texts map[string]uint64
-	// possible counts the commands that have or may have changed the document.
-	possible map[change]int
-	rings    map[string]*ringData
+	history  history
+	policies []layout.Policy
+	// outages holds the functions that end the outages which last until the cluster is healthy.
+	outages []func()
+	// givingUp reports that the operator gives up the data of most machines.
+	givingUp bool
+	// tasks counts the tasks of the present change.
+	tasks            sync.WaitGroup
+	commands, checks int64
 }
 
-// Run lets several operators change a managed cluster during faults, and then requires that it converges.
-func Run(_ context.Context, w *engine.World) (*engine.Report, error) {
-	r := &run{
-		world: w, net: simnet.New(w.Stream("network"), simnet.Config{Trace: w.Trace}), report: engine.Report{Faults: map[string]int{}},
-		cuts: map[[2]*machine]int{}, texts: map[string]uint64{}, possible: map[change]int{}, rings: map[string]*ringData{},
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	rng := w.Stream("cluster")
-	for i := range 4 + rng.IntN(3) {
-		r.addMachine(rng).wanted = i < 3 || rng.IntN(2) == 0
-	}
-	if r.found(rng) {
-		r.repeat("operator for repairs", 4*time.Second, r.repair)
-		for i := range operators {
-			r.repeat(fmt.Sprint("operator ", i+1), 30*time.Second, r.operate)
-		}
-		r.repeat("hardware", time.Minute, r.loseHardware)
-		r.repeat("fault", 25*time.Second, func(rng *rand.Rand) { r.task(func() { r.injectFault(rng) }) })
-		for end := w.Elapsed() + faultPhase; w.Elapsed() < end && !r.failed(); r.sleep(2 * time.Second) {
-			r.checkDisks()
-		}
-		r.calm = true
-		r.unlocked(r.tasks.Wait)
-		r.converge(rng)
-	}
-	r.shutDown()
-	r.checkHistory()
-	return &r.report, nil
+// New returns an operator who has drawn the changes of a run. If only is not empty, it names the first of them.
+func New(w *engine.World, clients Clients, only string) *Operator {
+	return &Operator{world: w, clients: clients, changes: drawChanges(w, only), route: w.Stream("load balancer"), history: newHistory()}
 }
 
-// converge repairs what only an operator can, and waits for the rest. In some seeds the first machine is lost meanwhile.
-func (r *run) converge(rng *rand.Rand) {
-	losesFirst, why := r.world.Stratified("first machine", 3) == 0, ""
-	for end := r.world.Elapsed() + convergenceBound; r.world.Elapsed() < end && !r.failed(); r.sleep(4 * time.Second) {
-		if losesFirst {
-			r.loseMachine(r.machines[0], true)
-		}
-		r.repair(rng)
-		r.checkDisks()
-		if why = r.divergence(); why == "" {
-			r.checkAccess()
-			return
+// Managed returns the value for cluster.Config.
+func (o *Operator) Managed() *cluster.Managed { return &cluster.Managed{Accepted: o.accept} }
+
+// Found creates the cluster. Each setting holds the arguments of an "apus cluster set".
+func (o *Operator) Found(ctx context.Context, c *cluster.Cluster, settings [][]string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	rng := o.world.Stream("machines")
+	o.cluster = c
+	for i, n := range c.Nodes() {
+		m := &machine{index: i, name: n.Name, ip: n.IP}
+		o.machines = append(o.machines, m)
+		for range pick(rng, 1, 1, 1, 2) {
+			o.mountDrive(rng, m)
 		}
 	}
-	if !r.failed() {
-		r.fail("convergence", "%v after the last fault, %s", convergenceBound, why)
-		r.report.Violations[0].Detail = r.describe()
+	first, size := o.machines[0], max(o.changes[0].machines, pick(rng, 3, 3, 4))
+	o.require(ctx, first, fmt.Sprint("init --address ", first.ip, " --machines ", size, " --part-power ", pick(rng, 2, 2, 3), o.drivesToJoin(first)))
+	o.require(ctx, first, fmt.Sprint("resume --step-interval ", stepInterval))
+	for _, args := range settings {
+		o.require(ctx, first, "set", args...)
+	}
+	token := tokenPattern.FindString(o.require(ctx, first, "token"))
+	for _, m := range o.machines[1:size] {
+		o.require(ctx, m, "join --yes "+token+o.drivesToJoin(m))
+	}
+	for _, m := range o.machines[:size] {
+		m.wanted, m.serving = true, true
+	}
+	o.sleep(time.Second)
+	if !o.failed() {
+		o.awaitHealth(ctx, rng)
 	}
 }
 
-// repeat calls do at random intervals during the fault phase. Each call is a part of the run.
-func (r *run) repeat(name string, maxInterval time.Duration, do func(*rand.Rand)) {
-	r.task(func() {
-		for i := 1; !r.calm; i++ {
-			part := fmt.Sprint(name, ", turn ", i)
-			rng := r.world.Stream(part)
-			// Whole seconds make the commands of different operators coincide.
-			wake := (r.world.Elapsed() + between(rng, time.Second, maxInterval)).Truncate(time.Second)
-			if r.sleep(wake - r.world.Elapsed()); !r.calm && r.world.Part(part) {
-				do(rng)
-			}
+// Run makes the changes, and returns when the cluster is healthy after the last one.
+func (o *Operator) Run(ctx context.Context) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	var talk sync.WaitGroup
+	done := false
+	o.spawn(&talk, func() { o.makeSmallChanges(ctx, &done) })
+	for i, c := range o.changes {
+		if name := fmt.Sprintf("change %d (%s)", i+1, c.name); !o.failed() && o.world.Part(name) {
+			o.play(ctx, name, c)
+		}
+	}
+	done = true
+	o.unlocked(talk.Wait)
+}
+
+// Finish runs the checks that disturb clients, and adds the operator's work to a report.
+func (o *Operator) Finish(ctx context.Context, report *engine.Report) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.failed() {
+		o.disturbClocks(ctx, o.world.Stream("clocks"))
+		o.checkHistory()
+	}
+	report.Requests, report.Checks = report.Requests+o.commands, report.Checks+o.checks
+}
+
+// Policies returns the storage policies that the cluster offered when it was last healthy.
+func (o *Operator) Policies() []layout.Policy {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.policies
+}
+
+// play makes one change during faults, and waits until the cluster is healthy.
+func (o *Operator) play(ctx context.Context, name string, c *change) {
+	rng := o.world.Stream(name)
+	if len(o.active()) < c.machines || c.shrinks && len(o.active()) <= o.neededMachines() {
+		c = changeNamed("join")
+	}
+	o.takeSnapshots(rng)
+	for i := range pick(rng, 0, 1, 1, 2) {
+		o.part(fmt.Sprintf("%s, fault %d of agents", name, i+1), func(rng *rand.Rand) { o.disturbAgents(ctx, rng) })
+	}
+	if !c.losesReplica && rng.IntN(6) > 0 {
+		o.part(name+", fault of a machine", func(rng *rand.Rand) { o.disturbMachine(ctx, rng) })
+	}
+	o.world.Mark("managed: " + c.name)
+	c.begin(o, ctx, rng)
+	waiting := true
+	var repairs sync.WaitGroup
+	o.spawn(&repairs, func() {
+		for ; waiting; o.sleep(pollInterval) {
+			o.repair(ctx, rng)
 		}
 	})
+	o.unlocked(o.tasks.Wait)
+	waiting = false
+	o.unlocked(repairs.Wait)
+	o.awaitHealth(ctx, rng)
+	o.dismiss(ctx)
 }
 
-func (r *run) task(do func()) {
-	r.tasks.Go(func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
+// part starts a task of the present change, unless shrinking has removed it.
+func (o *Operator) part(name string, do func(*rand.Rand)) {
+	if o.world.Part(name) {
+		o.spawn(&o.tasks, func() { do(o.world.Stream(name)) })
+	}
+}
+
+func (o *Operator) spawn(in *sync.WaitGroup, do func()) {
+	in.Go(func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
 		do()
 	})
 }
 
-func (r *run) unlocked(wait func()) {
-	r.mu.Unlock()
-	defer r.mu.Lock()
+func (o *Operator) unlocked(wait func()) {
+	o.mu.Unlock()
+	defer o.mu.Lock()
 	wait()
 }
 
-func (r *run) sleep(d time.Duration) { r.unlocked(func() { time.Sleep(d) }) }
+func (o *Operator) sleep(d time.Duration) { o.unlocked(func() { time.Sleep(d) }) }
 
-func (r *run) fail(kind, format string, args ...any) {
-	if !r.failed() { // later ones are mostly consequences
-		r.report.Violations = []engine.Violation{{Check: "managed/" + kind, Message: fmt.Sprintf(format, args...), At: r.world.Now()}}
+// await reports whether a condition has become true within a time.
+func (o *Operator) await(limit time.Duration, condition func() bool) bool {
+	for end := o.world.Elapsed() + limit; !condition(); o.sleep(100 * time.Millisecond) {
+		if o.world.Elapsed() >= end || o.failed() {
+			return false
+		}
+	}
+	return true
+}
+
+func (o *Operator) fail(kind, format string, args ...any) { o.failWith("", kind, format, args...) }
+
+func (o *Operator) failWith(detail, kind, format string, args ...any) {
+	if !o.failed() { // later ones are mostly consequences
+		o.clients.Violate(engine.Violation{Check: "managed/" + kind, Message: fmt.Sprintf(format, args...), Detail: detail, At: o.world.Now()})
 	}
 }
 
-func (r *run) failed() bool { return len(r.report.Violations) > 0 }
+func (o *Operator) failed() bool { return o.clients.Failed() }
 
-func (r *run) latest() *cluster.Document { return r.docs[len(r.docs)-1] }
+func (o *Operator) note(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	o.world.Milestone("operator", text)
+	o.clients.Note(text)
+}
 
 // unique returns a name that has not been used yet.
-func (r *run) unique(prefix string) string {
-	r.serial++
-	return fmt.Sprint(prefix, r.serial)
+func (o *Operator) unique(prefix string) string {
+	o.serial++
+	return fmt.Sprint(prefix, o.serial)
 }
 
 func between(rng *rand.Rand, least, most time.Duration) time.Duration {

@@ -1,0 +1,200 @@
+package general
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"testing/synctest"
+	"time"
+
+	"apus/faults/plan"
+	"apus/impl/event"
+	"apus/impl/host"
+	"apus/impl/tools/layout"
+	"apus/sim/cluster"
+	"apus/sim/disk"
+	"apus/sim/engine"
+	"apus/sim/message"
+	simnet "apus/sim/net"
+	"apus/sim/reference"
+	"apus/sim/scenario/harness"
+	"apus/sim/scenario/managed"
+)
+
+// This file runs small cases on a managed cluster, while the operator of package managed changes it.
+
+// ChangeOption names the first change of a managed cluster's operator.
+const ChangeOption = "change"
+
+// loadBalancer is the address at which the clients of a managed cluster reach its proxies.
+const loadBalancer = "storage.example.com:8080"
+
+// managedConfig returns machines without a configuration. Only their disks are drawn.
+func (r *run) managedConfig() cluster.Config {
+	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: true}
+	r.operator = managed.New(r.world, observer{r}, r.world.Options[ChangeOption])
+	r.turn = make(chan struct{}, 1)
+	return cluster.Config{
+		Nodes: managed.Machines, Managed: r.operator.Managed(), Clients: 1, Net: simnet.Config{Buffer: netBuffer}, Group: r.scheduler.Install, Clocks: separateNodeTicks,
+		Disk: disk.Config{XattrLimit: pick(r.world.Stream("cluster"), 0, 4000)}, // XFS or ext4
+		Events: func(machine string) *event.Sink {
+			return &event.Sink{Quarantine: func(e event.Quarantine) { r.checkQuarantine(machine, e) }}
+		},
+	}
+}
+
+// separateNodeTicks is like separateTicks for the proxies of a managed cluster.
+func separateNodeTicks(machine string, c host.Clock) host.Clock {
+	number := time.Duration(machine[len(machine)-1] - '1')
+	return steppedClock{c, number * clockStep / managed.Machines, 0}
+}
+
+// found creates the managed cluster, with the users and the options that the clients need.
+func (r *run) found(ctx context.Context) {
+	l := layout.Cluster{Users: layout.TestUsers()[1:4]}
+	addUsers(&l)
+	users := []string{"proxy-server", "filter:tempauth", "access_key_account=" + l.AccessKeyAccount}
+	for _, u := range l.Users {
+		users = append(users, strings.Replace(u.Option(), " = ", "=", 1))
+	}
+	r.operator.Found(ctx, r.cluster, [][]string{users, append([]string{"proxy-server", "filter:s3api"}, clientOptions()...)})
+}
+
+// dial connects a client to a proxy.
+func (r *run) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	if r.operator == nil {
+		return r.cluster.Client(0).Dial(ctx, addr)
+	}
+	_, port, _ := strings.Cut(addr, ":")
+	return r.operator.Dial(ctx, r.cluster.Client(0), port)
+}
+
+// runManaged sends requests for as long as the operator works, and then reads everything back.
+func (r *run) runManaged(ctx context.Context) (err error) {
+	var operator sync.WaitGroup
+	working, done := context.WithCancel(ctx)
+	operator.Go(func() { r.operator.Run(ctx); done() })
+	rng, n := r.world.Stream("clients"), 0
+	for working.Err() == nil && err == nil && !r.failed() {
+		r.turn <- struct{}{}
+		r.policies = r.operator.Policies()
+		switch due := r.world.Now() >= r.nextCase; {
+		case r.outages.health(r.world.Now()) == reference.Degraded:
+		case due && n < maxCases-1:
+			n++
+			err = r.runManagedCase(ctx, n, pick(rng, raceCases, raceCases, nodeCases, nodeCases, requestCases))
+		case len(r.buckets) > 0:
+			pick(rng, r.buckets...).revisit(ctx)
+		}
+		<-r.turn
+		time.Sleep(settleTime)
+	}
+	if operator.Wait(); err != nil {
+		return err
+	}
+	r.readBackManaged(ctx)
+	if r.policies = r.operator.Policies(); !r.failed() && rng.IntN(3) == 0 {
+		err = r.runManagedCase(ctx, n+1, toolCases)
+	}
+	return err
+}
+
+// caseInterval is the least time between the starts of two cases, because every bucket makes the daemons' passes slower.
+const caseInterval = 30 * time.Second
+
+func (r *run) runManagedCase(ctx context.Context, n int, kind string) error {
+	if r.nextCase = r.world.Now() + caseInterval; !r.world.Part(fmt.Sprintf("case %d (%s)", n, kind)) {
+		return nil
+	}
+	return r.runCase(ctx, n, kind)
+}
+
+// drawManagedScript draws the rounds of a case that has no faults of nodes, because the operator's go on.
+func (c *smallCase) drawManagedScript(kind string) {
+	var faults []message.Fault
+	if kind == requestCases { // a proxy is no process of its own
+		faults = slices.DeleteFunc(messageFaults(budget), func(f message.Fault) bool { return f.Effect == message.Kill })
+	}
+	c.rounds = c.generator.smallScript(faults)
+}
+
+// managedFeatures removes the features that a managed cluster does not enable, and lifecycle rules, whose model must know when a pass runs.
+func managedFeatures(features []*feature) []*feature {
+	return slices.DeleteFunc(slices.Clone(features), func(f *feature) bool { return slices.Contains([]string{archive, mirror, lifecycle}, f.name) })
+}
+
+// revisit reads or overwrites a key of a bucket whose case has ended.
+func (b *bucket) revisit(ctx context.Context) {
+	g := b.generator
+	key := pick(g.rng, g.keys...)
+	b.run.mode = budget
+	b.send(ctx, pick(g.rng,
+		reference.Op{Kind: reference.Get, Key: key}, reference.Op{Kind: reference.Get, Key: key}, reference.Op{Kind: reference.List},
+		reference.Op{Kind: reference.Put, Key: key, Size: 20},
+	))
+}
+
+// readBackManaged reads the buckets of a managed cluster that is healthy.
+func (r *run) readBackManaged(ctx context.Context) {
+	time.Sleep(suppressionTime)
+	r.mode = budget
+	for _, b := range r.buckets {
+		b.readObjects(ctx)
+		b.checkRegisters()
+	}
+	r.retire()
+}
+
+// retire ends the checks of the present buckets.
+func (r *run) retire() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.finished, r.buckets = append(r.finished, r.buckets...), nil
+}
+
+// checkManagedLeaks is like checkLeaks. The number of goroutines depends on the machines, and is checked once all have stopped.
+func (r *run) checkManagedLeaks() {
+	if err := r.cluster.StopRepair(); err != nil {
+		r.violate("drain", "", "%v", err)
+	}
+	time.Sleep(abandonedTime)
+	synctest.Wait()
+	r.report.Checks++
+	anyNumber := r.baseline
+	anyNumber.Count = math.MaxInt32
+	r.report.Violations = append(r.report.Violations, harness.FindLeaks(r.cluster, r.bodies, anyNumber)...)
+}
+
+// observer implements managed.Clients.
+type observer struct{ *run }
+
+func (o observer) Outage(kind, machine string) (end func()) {
+	p := &period{outage: outage{Event: plan.Event{Kind: kind, Target: machine}, to: -1}, health: reference.Impaired, planned: true}
+	if machine == "" {
+		p.health, p.interrupts = reference.Degraded, true
+	}
+	o.outages.add(p)
+	return func() { o.outages.close(p) }
+}
+
+func (o observer) Interrupt() {
+	o.outages.add(&period{to: o.world.Now() + recoveryTime, interrupts: true})
+}
+
+func (o observer) ForgetData() {
+	o.turn <- struct{}{}
+	defer func() { <-o.turn }()
+	for _, b := range o.buckets {
+		b.checkRegisters()
+	}
+	o.retire()
+}
+
+func (o observer) Note(text string)           { o.note("%s", text) }
+func (o observer) CountFault(kind string)     { o.countFault(kind) }
+func (o observer) Violate(v engine.Violation) { o.addViolation(v) }
+func (o observer) Failed() bool               { return o.failed() }
