@@ -37,9 +37,11 @@ var users = map[reference.User]*target.User{
 
 // Endpoint is a cluster as its clients see it.
 type Endpoint struct {
-	Client  *http.Client     // must not follow redirects
-	Proxies []string         // "host:port"
-	Now     func() time.Time // the time on the proxies' clocks
+	Client  *http.Client // must not follow redirects
+	Proxies []string     // "host:port"
+	// ConsoleAddr is the "host:port" of a web console, if there is one. The Transport of Client must then be an *http.Transport.
+	ConsoleAddr string
+	Now         func() time.Time // the time on the proxies' clocks
 	// Limited reports that the cluster has the users test:limited and test:excluded, who are limited to some buckets.
 	Limited bool
 	// S3ACL reports that the cluster has the option s3_acl.
@@ -141,6 +143,8 @@ func (b *Bucket) uploadStep(id string) int {
 type Delivery struct {
 	Proxy int
 	Tag   string // becomes the end of the transaction ID
+	// Console sends an operation for which [SuitsConsole] holds through the console, which passes no Tag on.
+	Console bool
 	// Midway, if set, is called once when half of the body has been sent or received. If it
 	// returns an error, the client disconnects.
 	Midway func() error
@@ -160,7 +164,11 @@ func (b *Bucket) Do(ctx context.Context, op reference.Op, d Delivery) []*referen
 		}
 		return records
 	}
-	result := senders[op.Kind](c)
+	send := senders[op.Kind]
+	if d.Console {
+		send = (*call).useConsole
+	}
+	result := send(c)
 	return []*reference.Record{{Op: op, Result: result, Start: c.start, End: b.Now()}}
 }
 

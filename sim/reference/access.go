@@ -52,12 +52,12 @@ func (x *execution) may(s Settings, a Action, key string) bool {
 	switch {
 	case key == Vault, x.User == Excluded:
 		return x.User == Owner
-	case x.Swift && x.User != Owner && s.Policy.Deny: // the Swift API does not evaluate policies
+	case !x.evaluatesPolicy() && x.User != Owner && s.Policy.Deny:
 		return false
 	case x.User == TempURL:
 		return key == x.Key
 	}
-	if applies, allows := s.decision(x.User, a, key, x.VersionID); applies && !x.Swift {
+	if applies, allows := s.decision(x.User, a, key, x.VersionID); applies && x.evaluatesPolicy() {
 		return allows
 	}
 	if x.usesGrants() {
@@ -65,6 +65,9 @@ func (x *execution) may(s Settings, a Action, key string) bool {
 	}
 	return s.aclAllows(x.User, a)
 }
+
+// evaluatesPolicy reports whether the bucket's policy applies to the request. Otherwise any Deny closes the bucket to all but its owner.
+func (x *execution) evaluatesPolicy() bool { return !x.Swift || x.PoliciesInSwift && x.User != TempURL }
 
 // admit checks that the bucket exists and that the user may act on the request's key. It returns
 // the settings, or false and the refusal.

@@ -42,7 +42,7 @@ func (e *exchange) checkAvailability(alone bool, since time.Duration) (repeats b
 		return true
 	case rec.Result.Indefinite():
 		b.violate("available/error", "%v, although at most one node has failed", rec)
-	case took > limit:
+	case took > limit && !e.console:
 		b.violate("available/slow", "%v has taken %v for %d sub-requests, although at most one node has failed", rec, took, e.request.FanOuts())
 	}
 	return false

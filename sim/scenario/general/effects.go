@@ -15,7 +15,7 @@ import (
 // effect returns what the storage servers have done for a write that has failed for its client. The
 // model then need not follow both outcomes, and holds the repair to the one that has happened.
 func (e *exchange) effect(rec *reference.Record, since time.Duration) reference.Effect {
-	if rec.Kind.Reads() || !rec.Result.Indefinite() {
+	if rec.Kind.Reads() || !rec.Result.Indefinite() || e.console {
 		return reference.Unknown
 	}
 	r, g := e.bucket.run, e.bucket.generator

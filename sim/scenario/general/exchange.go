@@ -21,6 +21,8 @@ type exchange struct {
 	request *message.Request
 	midway  func() // is called in the middle of the body
 
+	console bool // it goes through the web console, and the scheduler cannot tell its sub-requests
+
 	begun        time.Duration
 	disconnected bool
 	records      []*reference.Record
@@ -29,6 +31,7 @@ type exchange struct {
 // newExchange tells the scheduler of a step.
 func (b *bucket) newExchange(s step) *exchange {
 	e := &exchange{bucket: b, step: s}
+	e.console = b.ConsoleAddr != "" && s.Step%2 == 0 && !s.hasFault() && driver.SuitsConsole(s.Op)
 	e.request = b.run.scheduler.Add(e.tag(), s.faults...)
 	e.midway, b.used = e.request.Yield, true
 	return e
@@ -51,7 +54,7 @@ func (e *exchange) send(ctx context.Context) {
 	defer cancel()
 	e.request.Disconnect = func() { e.disconnected = e.disconnected || e.records == nil; cancel() }
 	e.begun = e.bucket.run.world.Now()
-	e.records = e.bucket.Do(ctx, e.Op, driver.Delivery{Proxy: e.proxy, Tag: e.tag(), Midway: func() error {
+	e.records = e.bucket.Do(ctx, e.Op, driver.Delivery{Proxy: e.proxy, Tag: e.tag(), Console: e.console, Midway: func() error {
 		if e.midway(); e.disconnects {
 			e.disconnected = true
 			return errDisconnected
@@ -95,6 +98,10 @@ func (e *exchange) remark(health reference.Health) (text string) {
 	if e.disconnected && e.disconnects {
 		e.bucket.run.countFault(faultNames[message.Disconnect])
 		text = "  [" + disconnectsMidway + "]"
+	}
+	if e.console {
+		e.bucket.run.world.Mark("a request goes through the console")
+		text += "  [console]"
 	}
 	for _, h := range e.request.Hits() {
 		e.bucket.run.countFault(faultNames[h.Effect])

@@ -87,9 +87,10 @@ type run struct {
 
 	shortPostQuorum bool // the proxies have harness.ShortPostQuorumTimeout
 
-	operator *managed.Operator // nil unless the deployment is managed
-	turn     chan struct{}     // is full while the clients of a managed cluster use their buckets
-	nextCase time.Duration
+	operator  *managed.Operator // nil unless the deployment is managed
+	turn      chan struct{}     // is full while the clients of a managed cluster use their buckets
+	forgotten atomic.Bool       // the operator has given up data
+	nextCase  time.Duration
 
 	phasesEnded   int
 	convergedAt   time.Duration
@@ -231,7 +232,7 @@ func (r *run) start(ctx context.Context) error {
 	r.scheduler.Kill = func(machine string) { r.killProxy(ctx, machine) }
 	addrs := r.cluster.ProxyAddrs()
 	if r.operator != nil {
-		addrs = []string{loadBalancer}
+		addrs = []string{loadBalancer + proxyPort}
 		if r.found(ctx); r.failed() {
 			return nil
 		}
@@ -249,6 +250,7 @@ func (r *run) start(ctx context.Context) error {
 	}
 	err := r.endpoint.Prepare(ctx)
 	if err == nil && r.operator != nil {
+		r.endpoint.ConsoleAddr = loadBalancer + consolePort
 		err = r.endpoint.AddDelegate(ctx)
 	}
 	if repairs := !r.short && r.deployment == manual; err == nil && repairs && r.world.Stream("new accounts").IntN(8) == 0 {

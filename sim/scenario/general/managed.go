@@ -3,6 +3,7 @@ package general
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"net"
 	"slices"
@@ -22,6 +23,7 @@ import (
 	simnet "apus/sim/net"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
+	"apus/sim/scenario/iam"
 	"apus/sim/scenario/managed"
 )
 
@@ -30,12 +32,16 @@ import (
 // ChangeOption names the first change of a managed cluster's operator.
 const ChangeOption = "change"
 
-// loadBalancer is the address at which the clients of a managed cluster reach its proxies.
-const loadBalancer = "storage.example.com:8080"
+// The addresses at which the clients of a managed cluster reach it.
+const (
+	loadBalancer = "storage.example.com"
+	proxyPort    = ":8080"
+	consolePort  = ":8081"
+)
 
 // managedConfig returns machines without a configuration. Only their disks are drawn.
 func (r *run) managedConfig() cluster.Config {
-	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: true}
+	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: true, PoliciesInSwift: true}
 	r.operator = managed.New(r.world, observer{r}, r.world.Options[ChangeOption])
 	r.turn = make(chan struct{}, 1)
 	return cluster.Config{
@@ -61,7 +67,7 @@ func (r *run) found(ctx context.Context) {
 	for _, u := range l.Users {
 		users = append(users, strings.Replace(u.Option(), " = ", "=", 1))
 	}
-	r.operator.Found(ctx, r.cluster, [][]string{users, append([]string{"proxy-server", "filter:s3api"}, clientOptions()...)})
+	r.operator.Found(ctx, r.cluster, [][]string{users, {"proxy-server", "console", "address=" + consolePort}, append([]string{"proxy-server", "filter:s3api"}, clientOptions()...)})
 }
 
 // dial connects a client to a proxy.
@@ -74,7 +80,11 @@ func (r *run) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 }
 
 // runManaged sends requests for as long as the operator works, and then reads everything back.
-func (r *run) runManaged(ctx context.Context) (err error) {
+func (r *run) runManaged(ctx context.Context) error {
+	awaitUsers, err := r.startIAM(ctx)
+	if err != nil {
+		return err
+	}
 	var operator sync.WaitGroup
 	working, done := context.WithCancel(ctx)
 	operator.Go(func() { r.operator.Run(ctx); done() })
@@ -93,7 +103,8 @@ func (r *run) runManaged(ctx context.Context) (err error) {
 		<-r.turn
 		time.Sleep(settleTime)
 	}
-	if operator.Wait(); err != nil {
+	operator.Wait()
+	if awaitUsers(); err != nil {
 		return err
 	}
 	r.readBackManaged(ctx)
@@ -101,6 +112,45 @@ func (r *run) runManaged(ctx context.Context) (err error) {
 		err = r.runManagedCase(ctx, n+1, toolCases)
 	}
 	return err
+}
+
+// iamTime is how long the workload of package iam lasts.
+const iamTime = 90 * time.Second
+
+// startIAM starts the workload of package iam in some runs. wait checks it once it has ended.
+func (r *run) startIAM(ctx context.Context) (wait func(), err error) {
+	if r.world.Stream("IAM").IntN(4) > 0 || !r.world.Part("IAM users and roles change") {
+		return func() {}, nil
+	}
+	owner := &harness.Client{BaseURL: "http://" + loadBalancer + proxyPort, HTTP: r.endpoint.Client}
+	if owner, err = owner.AsUser(ctx, cluster.AuthUser, cluster.AuthKey); err != nil {
+		return nil, err
+	}
+	workload, err := iam.Prepare(ctx, r.world, iam.Site{Owner: owner, Clock: r.cluster.Host(0).Clock, Faults: r.outages.during})
+	if err != nil {
+		return nil, err
+	}
+	var playing sync.WaitGroup
+	playing.Go(func() { workload.Play(ctx, iamTime) })
+	return func() {
+		if playing.Wait(); r.failed() || r.forgotten.Load() {
+			return
+		}
+		found := workload.Check()
+		r.report.Violations = append(r.report.Violations, found.Violations...)
+		r.report.Requests, r.report.Checks = r.report.Requests+found.Requests, r.report.Checks+found.Checks
+		maps.Copy(r.report.Artifacts, found.Artifacts)
+	}, nil
+}
+
+// during reports whether a machine has failed between two times, and whether a majority has.
+func (o *outages) during(from, to time.Duration) (some, majority bool) {
+	for _, p := range o.since(from) {
+		if p.begun <= to {
+			some, majority = true, majority || p.health == reference.Degraded
+		}
+	}
+	return some, majority
 }
 
 // caseInterval is the least time between the starts of two cases, because every bucket makes the daemons' passes slower.
@@ -144,9 +194,21 @@ func (r *run) readBackManaged(ctx context.Context) {
 	r.mode = budget
 	for _, b := range r.buckets {
 		b.readObjects(ctx)
+		b.compareConsole(ctx)
 		b.checkRegisters()
 	}
 	r.retire()
+}
+
+// compareConsole downloads an object through the console.
+func (b *bucket) compareConsole(ctx context.Context) {
+	if b.unchecked || b.run.failed() {
+		return
+	}
+	b.run.report.Checks++
+	if err := b.CompareConsole(ctx, b.generator.focus); err != nil {
+		b.violate("model/inconsistent", "%v", err)
+	}
 }
 
 // retire ends the checks of the present buckets.
@@ -188,6 +250,7 @@ func (o observer) Interrupt() {
 func (o observer) ForgetData() {
 	o.turn <- struct{}{}
 	defer func() { <-o.turn }()
+	o.forgotten.Store(true)
 	for _, b := range o.buckets {
 		b.checkRegisters()
 	}

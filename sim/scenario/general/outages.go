@@ -126,6 +126,7 @@ type outages struct {
 // period is a time in which a fault lasted.
 type period struct {
 	outage
+	begun      time.Duration
 	to         time.Duration // 0 while it lasts
 	health     reference.Health
 	interrupts bool // any request may get no response
@@ -138,7 +139,7 @@ type period struct {
 func (o *outages) add(p *period) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.periods = append(o.periods, p)
+	p.begun, o.periods = o.run.world.Now(), append(o.periods, p)
 }
 
 // close ends a period that has nothing to undo.

@@ -2,6 +2,8 @@
 // while the users send requests with access keys, sessions and Swift tokens. A random fault plan runs first. Then one proxy is cut off
 // from a majority of the records' replicas, for less or more than outage_grace.
 //
+// The same workload runs beside some cases of a managed cluster, whose proxies have a cache each; see [Workload].
+//
 // The option profile selects the faults of the plan. requests.txt has the faults and all operations.
 //
 // # Violations
@@ -57,9 +59,12 @@ type run struct {
 	world   *engine.World
 	cluster *cluster.Cluster
 	clients []*harness.Client // one for each proxy, with the token of the account's owner
-	faults  plan.Plan         // without the outage
-	outage  budget.Impairment
-	end     time.Duration // of the workload
+	clocks  []host.Clock      // likewise
+	// disturbed reports whether a fault can have made an operation fail.
+	disturbed func(exchange) bool
+	faults    plan.Plan // without the outage
+	outage    budget.Impairment
+	end       time.Duration // of the workload
 
 	mu       sync.Mutex
 	report   *engine.Report
@@ -77,7 +82,8 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if err != nil {
 		return nil, engine.Usage(err)
 	}
-	r := &run{world: w, report: &engine.Report{}, records: newRecords(), roleIDs: map[string]int{}, written: map[string][]byte{}}
+	r := newRun(w)
+	r.disturbed = r.meetsFault
 	r.secrets = []string{filterSecret, base64.StdEncoding.EncodeToString([]byte(filterSecret))}
 	cfg := r.config()
 	all := r.drawFaults(profile, cfg)
@@ -88,11 +94,15 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.checkHistory(cfg.Topology())
+	r.checkHistory(r.permittedAge(cfg.Topology()))
 	r.checkSecrets()
 	report.Faults = r.cluster.FiredByKind(all)
 	report.Artifacts = map[string][]byte{"requests.txt": []byte(all.String() + "\n" + strings.Join(r.lines, "\n") + "\n")}
 	return report, nil
+}
+
+func newRun(w *engine.World) *run {
+	return &run{world: w, report: &engine.Report{}, records: newRecords(), roleIDs: map[string]int{}, written: map[string][]byte{}}
 }
 
 func (r *run) config() cluster.Config {
@@ -138,6 +148,13 @@ func (r *run) drawFaults(profile nemesis.Profile, cfg cluster.Config) plan.Plan 
 func proxyName(i int) string { return fmt.Sprint("proxy", i+1) }
 
 func (r *run) play(ctx context.Context, faults plan.Plan) error {
+	for i := range proxies {
+		k, err := harness.Dial(ctx, r.cluster, i)
+		if err != nil {
+			return err
+		}
+		r.clients, r.clocks = append(r.clients, k), append(r.clocks, r.cluster.Host(i).Clock)
+	}
 	if err := r.setUp(ctx); err != nil {
 		return err
 	}
@@ -146,11 +163,15 @@ func (r *run) play(ctx context.Context, faults plan.Plan) error {
 	}
 	var clients sync.WaitGroup
 	defer clients.Wait()
+	r.startClients(ctx, &clients)
+	return plan.Run(ctx, faults, r.cluster, func(step plan.Step) { r.world.Trace("fault", step.String()) })
+}
+
+func (r *run) startClients(ctx context.Context, clients *sync.WaitGroup) {
 	clients.Go(func() { r.administer(ctx) })
 	for _, user := range r.records[:users] {
 		clients.Go(func() { r.work(ctx, user) })
 	}
-	return plan.Run(ctx, faults, r.cluster, func(step plan.Step) { r.world.Trace("fault", step.String()) })
 }
 
 func (r *run) violate(kind string, at time.Duration, detail, format string, args ...any) {

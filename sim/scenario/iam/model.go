@@ -198,7 +198,8 @@ func (rec *record) history() string {
 	return out.String()
 }
 
-func (r *run) checkHistory(topology budget.Topology) {
+// checkHistory checks all operations. age returns how old the records may be that decide about one.
+func (r *run) checkHistory(age func(exchange) time.Duration) {
 	for _, rec := range r.records {
 		if c := rec.linearize(); c != nil {
 			r.violate("order", c.end, rec.history(), "no order of the changes of %s explains %v", rec.name, c)
@@ -211,13 +212,6 @@ func (r *run) checkHistory(topology budget.Topology) {
 			}
 		}
 	}
-	impairments := append(topology.Impairments(r.faults), r.outage)
-	age := func(x exchange) time.Duration {
-		if slices.ContainsFunc(impairments, x.meets) {
-			return outageGrace
-		}
-		return revocationTime
-	}
 	for _, q := range r.requests {
 		var issuers map[state]bool
 		if q.issued != nil {
@@ -227,13 +221,24 @@ func (r *run) checkHistory(topology budget.Topology) {
 	}
 }
 
+// permittedAge returns the argument of checkHistory for the scenario's own faults.
+func (r *run) permittedAge(topology budget.Topology) func(exchange) time.Duration {
+	impairments := append(topology.Impairments(r.faults), r.outage)
+	return func(x exchange) time.Duration {
+		if slices.ContainsFunc(impairments, x.meets) {
+			return outageGrace
+		}
+		return revocationTime
+	}
+}
+
 // meets reports whether an operation's proxy is impaired, or has not recovered yet.
 func (x exchange) meets(i budget.Impairment) bool {
 	return i.Node == proxyName(x.proxy) && i.From <= x.end && x.start <= i.To+recoveryTime
 }
 
-// disturbed reports whether a fault can have made an operation fail.
-func (r *run) disturbed(x exchange) bool {
+// meetsFault reports whether one of the scenario's own faults can have made an operation fail.
+func (r *run) meetsFault(x exchange) bool {
 	return x.meets(r.outage) || slices.ContainsFunc(r.faults, func(e plan.Event) bool { return e.At <= x.end && x.start <= e.At+e.For+recoveryTime })
 }
 

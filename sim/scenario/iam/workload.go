@@ -17,7 +17,6 @@ import (
 	"apus/conformance/target"
 	"apus/impl/client/iamapi"
 	"apus/sim/cluster"
-	"apus/sim/scenario/harness"
 )
 
 const (
@@ -141,13 +140,6 @@ func recent(rng *rand.Rand, n int) int { return n - 1 - int(rng.ExpFloat64()*1.5
 
 // setUp stores the objects, and creates every record with a policy and a key.
 func (r *run) setUp(ctx context.Context) error {
-	for i := range proxies {
-		k, err := harness.Dial(ctx, r.cluster, i)
-		if err != nil {
-			return err
-		}
-		r.clients = append(r.clients, k)
-	}
 	_, err := r.clients[0].Expect(ctx, http.StatusCreated, "PUT", "/bucket", "", nil)
 	for i := 0; i < objects && err == nil; i++ {
 		_, err = r.clients[0].Expect(ctx, http.StatusCreated, "PUT", fmt.Sprint("/bucket/", i), "content", nil)
@@ -260,7 +252,7 @@ func (r *run) send(ctx context.Context, c *change) {
 // call sends a request to IAM or STS. It returns nil unless that succeeds.
 func (r *run) call(ctx context.Context, x *exchange, keys iamapi.Credentials, action string, params ...string) *iamapi.Result {
 	k := r.clients[x.proxy]
-	client := iamapi.Client{Endpoint: k.BaseURL, HTTP: k.HTTP, Clock: r.cluster.Host(x.proxy).Clock, Credentials: keys}
+	client := iamapi.Client{Endpoint: k.BaseURL, HTTP: k.HTTP, Clock: r.clocks[x.proxy], Credentials: keys}
 	result, err := client.Call(ctx, action, params...)
 	if e, ok := errors.AsType[*iamapi.Error](err); ok {
 		x.status, x.code = e.Status, e.Code
@@ -365,7 +357,7 @@ func (r *run) get(ctx context.Context, q *request, keys iamapi.Credentials) (tok
 	}
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, k.BaseURL+path, nil) // the URL is valid
 	if req.Header = h; q.action == getObject && q.token == "" {
-		s3.Sign(req, &target.User{Name: keys.AccessKeyID, Key: keys.SecretAccessKey}, r.cluster.Host(q.proxy).Clock.Now())
+		s3.Sign(req, &target.User{Name: keys.AccessKeyID, Key: keys.SecretAccessKey}, r.clocks[q.proxy].Now())
 	}
 	resp, err := k.HTTP.Do(req)
 	if err != nil {
