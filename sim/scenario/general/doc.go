@@ -8,6 +8,7 @@
 //     buckets are read back. The model can follow nearly every write, and requests must be served (availability.go).
 //     In the cases of tools (tool_cases.go), clients act on what they read while all machines crash or all disks fill up.
 //     Invariants check those, in place of the model. They also run on the container image's single node (deployment.go).
+//     On a managed cluster (managed.go), cases follow each other for as long as the operator of package managed changes it.
 //   - Long runs (phase.go). A few buckets meet faults for days, while daemons make passes and the operator has a task such
 //     as sharding. After each phase the faults end, the cluster must converge, and clients read everything back.
 //   - Package backend, which two thirds of the seeds run unless an option says otherwise.
@@ -24,7 +25,9 @@
 //   - policy, code: policy=coded erasure-codes every bucket, with the code 2+2, 3+2, 2+4 or 2x2+2.
 //   - length: small (cases), full (a long run), or short (its last phase, with one bucket).
 //   - cases, in small cases: races, pairwise, requests, nodes, operator, or tools.
-//   - deployment, in small cases: manual (a cluster with drawn options) or single-node.
+//   - deployment, in small cases: manual (a cluster with drawn options), single-node or managed.
+//   - change, in a managed cluster: the operator's first, which is join, add-disk, set-weight, drain, remove,
+//     replace, lock-out, recover, add-policy or set.
 //   - operator, in long runs: none, disk, ring, sharding, rotation, relink, policy, account,
 //     keystone, or voters.
 //   - outages, in long runs: nodes, absence (one long outage), blackouts (of all nodes), or space
@@ -33,6 +36,15 @@
 //   - subject, in the mode backend: objects, fragments, updates, rows, containers, shards,
 //     misplaced, sync, or synced-shards.
 //   - rings, in the mode backend: same, changed, conflicting, or increased.
+//
+// # The managed cluster
+//
+// It has the defaults of "apus cluster init", with these exceptions:
+//
+//   - To save CPU time, the partition power is 2 or 3, the step interval is 20 seconds, and disks have 128 or
+//     256 MiB, so that their ballast is small.
+//   - "apus cluster set" adds the clients' tempauth users and a console, and sets access_key_account, anonymous_account and min_segment_size.
+//   - The simulator stands in for systemd, and for the process that passes the sockets on in a reload. File owners are not simulated.
 //
 // # Notation
 //
@@ -63,7 +75,8 @@
 //   - model/unavailable: A request got 5xx without a fault, or a plain read or write did while at
 //     most one replica failed. In an eventual policy, an overlapping write of its key or of the bucket's settings excuses it.
 //   - available/error, available/slow: In a small case, a request got 5xx, or took more than half a second
-//     for each of its phases, although no more than one node was down or hung, or one ring change was in progress.
+//     for each of its phases, although no more than one node was down or hung, or one ring change was in progress. If both hold, and
+//     in a managed cluster, a write may fail once and must succeed when it is repeated.
 //   - available/after: A key could not be read or written two seconds after the faults had ended, or
 //     although apus health exited with 0. A third of the cases with faults check this.
 //     Both checks exempt the deletion of buckets, buckets with large objects or
@@ -118,6 +131,7 @@
 //     queue or a replaced one still is, or a container update is still in async_pending or has
 //     never reached its server.
 //   - reclaim/early: A request has written a tombstone whose reclaim_age began before it.
+//   - managed/…, iam/…: See the packages managed and iam.
 //   - no leak/unread: A pooled connection has an unread response.
 //
 // # What is not checked
@@ -147,7 +161,11 @@
 //     type.
 //   - Only long runs let a lifecycle pass overlap requests. No run has write affinity,
 //     or two tasks of the operator other than sharding and account.
-//   - The proxies share their cache or have none. Their settings are therefore never stale.
+//   - In a manual deployment, the proxies share their cache or have none. A managed cluster has a cache per proxy, but only strong policies.
+//   - A managed cluster has no checks of single replicas (copies/…), no full disks, no lifecycle rules, legacy versioning or container sync,
+//     and no clients while its clocks jump. The load balancer stops using a machine before that hangs or loses power. After a recovery that
+//     gives up most machines, earlier buckets are not read. The console uploads parts, aborts uploads, sets legal holds and versioning,
+//     deletes buckets and downloads; its pages are not checked.
 //   - The clocks of the two proxies never yield the same timestamp, and container updates time out
 //     only through faults.
 //   - Segments that are deleted asynchronously may vanish at any time. Nothing checks that they do.
