@@ -27,7 +27,7 @@
 //   - cases, in small cases: races, pairwise, requests, nodes, operator, or tools.
 //   - deployment, in small cases: manual (a cluster with drawn options), single-node or managed.
 //   - change, in a managed cluster: the operator's first, which is join, add-disk, set-weight, drain, remove,
-//     replace, lock-out, recover, add-policy or set.
+//     replace, lock-out, recover, restore, add-policy or set.
 //   - operator, in long runs: none, disk, ring, sharding, rotation, relink, policy, account,
 //     keystone, or voters.
 //   - outages, in long runs: nodes, absence (one long outage), blackouts (of all nodes), or space

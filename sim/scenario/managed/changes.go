@@ -35,6 +35,7 @@ func allChanges() []*change {
 		{name: "replace", begin: (*Operator).replaceDisk, weight: 1, losesReplica: true},
 		{name: "lock-out", begin: (*Operator).lockOut, weight: 1, losesReplica: true},
 		{name: "recover", begin: (*Operator).recoverQuorum, weight: 2, losesReplica: true},
+		{name: "restore", begin: (*Operator).restore, weight: 1, losesReplica: true, quick: true},
 		{name: "add-policy", begin: (*Operator).addPolicy, weight: 2, machines: 4, quick: true},
 		{name: "set", begin: func(o *Operator, ctx context.Context, rng *rand.Rand) { o.setOption(ctx, rng, o.anyMember(rng)) }, weight: 1, quick: true},
 	}
@@ -61,7 +62,10 @@ func drawChanges(w *engine.World, first string) []*change {
 	if first != "" {
 		changes[0] = changeNamed(first)
 	}
-	if changes[0].quick || rng.IntN(3) == 0 {
+	if changes[0].name == "recover" && rng.IntN(2) == 0 { // it brings an agent from before the recovery back
+		return append(changes, changeNamed("restore"))
+	}
+	if changes[0].quick || rng.IntN(4) == 0 {
 		changes = append(changes, pick(rng, weighted...))
 	}
 	return changes
@@ -147,6 +151,12 @@ func (o *Operator) lockOut(ctx context.Context, rng *rand.Rand) {
 	o.sleep(between(rng, 0, 30*time.Second))
 	m.excluded = false
 	m.dead = !o.isMember(m) && rng.IntN(3) == 0
+}
+
+// restore sets a machine back to a snapshot, which lacks at least one change.
+func (o *Operator) restore(ctx context.Context, rng *rand.Rand) {
+	o.command(ctx, o.anyMember(rng), "token", "token")
+	o.replaceSystem(rng, o.anyMember(rng), true)
 }
 
 func (o *Operator) addPolicy(ctx context.Context, rng *rand.Rand) {

@@ -9,6 +9,7 @@ import (
 
 	"apus/faults/plan"
 	"apus/impl/cluster/agent"
+	"apus/impl/cluster/reconcile"
 	"apus/impl/host"
 	"apus/sim/cluster"
 	"apus/sim/disk"
@@ -51,29 +52,48 @@ func (o *Operator) boot(m *machine) {
 	m.down = false
 }
 
-// awaitMoment returns at a random time of a change. That is most often soon after a ring or the document has changed.
-func (o *Operator) awaitMoment(rng *rand.Rand) {
-	before := o.history.latest()
-	switch rng.IntN(4) {
-	case 0:
-		o.sleep(between(rng, 0, time.Minute))
-	case 1:
-		o.await(time.Minute, func() bool { return o.history.latest().Version > before.Version+1 })
-	default:
-		o.await(time.Minute, func() bool { return o.history.latest().RingsVersion != before.RingsVersion })
+// disturbMachines may let a machine fail in the first seconds of a change, and after each of its steps. The reconciler takes
+// those only in a healthy cluster, so no two faults add up. One that lasts until the change is complete is the last.
+func (o *Operator) disturbMachines(ctx context.Context, name string) {
+	const maxFaults = 3
+	rings := o.history.latest().RingsVersion
+	for n := 0; n < maxFaults && len(o.outages) == 0; n++ {
+		part := fmt.Sprintf("%s, fault %d of a machine", name, n+1)
+		rng := o.world.Stream(part)
+		if n == 0 && rng.IntN(3) > 0 {
+			o.sleep(5 * pollInterval) // for the first command
+			continue
+		}
+		if n > 0 && !o.awaitStep(rings) {
+			return
+		}
+		if o.world.Part(part) {
+			o.sleep(between(rng, 0, pick(rng, 10*time.Millisecond, time.Second, 20*time.Second, 20*time.Second, time.Minute)))
+			o.disturbMachine(ctx, rng)
+		}
+		rings = o.history.latest().RingsVersion
 	}
-	o.sleep(between(rng, 0, pick(rng, 10*time.Millisecond, time.Second, 20*time.Second, 40*time.Second)))
+}
+
+// awaitStep reports whether the rings have changed since a version. It returns false once the reconciler is idle.
+func (o *Operator) awaitStep(since uint64) bool {
+	for end := o.world.Elapsed() + convergenceBound; o.history.latest().RingsVersion == since; {
+		doc := o.history.latest()
+		if idle, _ := reconcile.Idle(doc.Document); idle || !o.await(end-o.world.Elapsed(), func() bool { return o.history.latest() != doc }) {
+			return false
+		}
+	}
+	return true
 }
 
 // disturbMachine lets one machine fail, or all lose power. It returns when the fault is over, or the machine has been given up.
 func (o *Operator) disturbMachine(ctx context.Context, rng *rand.Rand) {
-	o.awaitMoment(rng)
 	m, lasts := o.anyMember(rng), between(rng, 5*time.Second, 50*time.Second)
 	mode := pick(rng, disk.DropUnsynced, disk.RandomSubset, disk.KeepMetadata)
 	if m == nil || o.failed() {
 		return
 	}
-	switch kind := pick(rng, "kill", "kill", "power-cut", "crash-point", "pause", "pause", "machine-lost", "machine-lost", "restore", "restore", "restore", "reinstall", "blackout", "lost-renames"); kind {
+	switch kind := pick(rng, "kill", "kill", "kill", "power-cut", "crash-point", "pause", "pause", "machine-lost", "machine-lost", "restore", "reinstall", "blackout", "lost-renames"); kind {
 	case "blackout":
 		o.blackout(mode, lasts/10)
 	case "lost-renames":
@@ -178,7 +198,7 @@ func (o *Operator) replaceSystem(rng *rand.Rand, m *machine, restores bool) {
 	o.withdraw(m)
 	o.outages = append(o.outages, o.beginOutage("power-cut", m))
 	o.cutPower(m, disk.RandomSubset)
-	o.sleep(between(rng, time.Second, 10*time.Second))
+	o.sleep(between(rng, time.Second, 30*time.Second))
 	if !restores || len(m.snapshots) == 0 {
 		o.clients.CountFault("system-disk-lost")
 		o.note("%s is installed again", m.name)
@@ -186,7 +206,7 @@ func (o *Operator) replaceSystem(rng *rand.Rand, m *machine, restores bool) {
 		o.boot(m)
 		return
 	}
-	s, newest := pick(rng, m.snapshots...), o.history.latest().Version
+	s, newest := pick(rng, m.snapshots[0], pick(rng, m.snapshots...)), o.history.latest().Version
 	o.clients.CountFault("system-disk-restored")
 	o.note("%s is restored from a snapshot with version %d", m.name, s.version)
 	o.cluster.ReplaceSystemDisk(m.index, s.disk.Snapshot(disk.KeepAll))

@@ -153,8 +153,8 @@ func (o *Operator) play(ctx context.Context, name string, c *change) {
 	for i := range pick(rng, 0, 1, 1, 2) {
 		o.part(fmt.Sprintf("%s, fault %d of agents", name, i+1), func(rng *rand.Rand) { o.disturbAgents(ctx, rng) })
 	}
-	if !c.losesReplica && rng.IntN(6) > 0 {
-		o.part(name+", fault of a machine", func(rng *rand.Rand) { o.disturbMachine(ctx, rng) })
+	if !c.losesReplica {
+		o.spawn(&o.tasks, func() { o.disturbMachines(ctx, name) })
 	}
 	o.world.Mark("managed: " + c.name)
 	c.begin(o, ctx, rng)
