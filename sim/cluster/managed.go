@@ -87,7 +87,7 @@ func (a agentProgram) Run(ctx context.Context) error {
 		})
 		c.cfg.Managed.Accepted(slices.Index(c.nodes, a.machine), doc)
 	}
-	return agent.Run(ctx, a.host, agent.Config{Dir: swiftDir, Release: release, Query: healthreport.QueryRing, Accepted: accepted})
+	return agent.Run(ctx, a.host, agent.Config{Dir: swiftDir, Release: release, Query: healthreport.QueryRing, Console: clustercmd.Console(a.host, swiftDir), Accepted: accepted})
 }
 
 func (agentProgram) Ready() <-chan struct{} {

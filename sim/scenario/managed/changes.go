@@ -190,7 +190,9 @@ func (o *Operator) recoverQuorum(ctx context.Context, rng *rand.Rand) {
 			o.sleep(away)
 			o.note("%s returns after the recovery", m.name)
 			o.boot(m)
-			o.sleep(unnoticed)
+			if o.sleep(unnoticed); !m.dead {
+				o.checkRefused(ctx, m)
+			}
 			m.excluded = false
 		})
 	}

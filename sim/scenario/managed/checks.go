@@ -149,6 +149,18 @@ func (o *Operator) dismiss(ctx context.Context) {
 	}
 }
 
+// checkRefused checks that the agents refuse a machine from before a recovery, and tell it why.
+func (o *Operator) checkRefused(ctx context.Context, m *machine) {
+	o.checks++
+	for end := o.world.Elapsed() + rejoinBound; !o.failed(); o.sleep(3 * pollInterval) {
+		if _, output := o.tool(ctx, m, "status --verbose"); strings.Contains(output, "recovered without it") {
+			return
+		} else if o.world.Elapsed() > end {
+			o.failWith(output, "recovery", "%s is not refused as a machine from before the recovery", m.name)
+		}
+	}
+}
+
 // checkCertificates checks that all members renew their certificates when that is due, and then accept each other.
 func (o *Operator) checkCertificates(ctx context.Context) {
 	members, cert, clock := o.running(), path.Join(string(dir), agent.TLSDir, "node.pem"), o.cluster.Host(0).Clock

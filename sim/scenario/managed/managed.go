@@ -7,6 +7,7 @@
 //
 //   - managed/agreement: Agents have accepted different documents with one version, or one has skipped a version.
 //   - managed/foreign: An agent has accepted a document from before or after a recovery in which it had no part.
+//   - managed/recovery: A machine from before a recovery does not learn that the agents refuse it.
 //   - managed/lost change: A command has succeeded, and its change is not in the history.
 //   - managed/refused change: A change is in the history although its command was refused, or "history" did not show it afterwards.
 //   - managed/rejoin: An agent whose system disk was restored from a snapshot has not caught up by itself.
