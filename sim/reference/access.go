@@ -79,9 +79,9 @@ func (x *execution) admit(a Action) (Settings, Result, bool) {
 		return s, notFound(), false
 	case !s.Exists, !x.may(s, a, x.Key), x.Swift && writes && s.Lock, writes && s.Block && x.ACL.public():
 		return s, forbidden(), false
-	case writes && x.comparesDeniedETag(s, a), x.setsDeniedAttribute(s):
+	case writes && x.comparesDeniedETag(s, a), x.setsDeniedAttribute(s), writes && x.setsDeniedExpiry(s):
 		return s, forbidden(), false
-	case x.User != Owner && !x.elementary() && x.maybe():
+	case x.User != Owner && !x.elementary() && x.maybe(), x.mayNeedDeniedAction(s) && x.maybe():
 		return s, forbidden(), false
 	}
 	return s, Result{}, true
@@ -95,6 +95,26 @@ func (x *execution) comparesDeniedETag(s Settings, write Action) bool {
 	}
 	applies, allows := s.decision(x.User, ReadObject, x.Key, id)
 	return applies && !allows && !x.Swift && strings.Trim(x.IfMatch+x.IfNoneMatch, "*") != ""
+}
+
+// denies reports whether the policy applies to the request, and denies it an action on a key.
+func (x *execution) denies(s Settings, a Action, key string) bool {
+	applies, allows := s.decision(x.User, a, key, "")
+	return applies && !allows && x.evaluatesPolicy()
+}
+
+// setsDeniedExpiry reports whether a write sets an expiry time, although the policy denies the deletion of the key.
+func (x *execution) setsDeniedExpiry(s Settings) bool {
+	return x.ExpiresAfter > 0 && x.denies(s, DeleteObject, x.Key)
+}
+
+// mayNeedDeniedAction reports whether a Swift request may need a further action that the policy denies everyone. That depends on
+// what is stored: a POST changes a version for good, and a copy keeps the tags and the expiry time of its source.
+func (x *execution) mayNeedDeniedAction(s Settings) bool {
+	denied := s.Policy.Deny && s.Policy.Everyone && s.Policy.Key == x.Key
+	dependsOnObject := x.Kind == Copy || x.Kind == Post && s.Versioning != ""
+	inSwift := x.Swift && x.evaluatesPolicy()
+	return denied && dependsOnObject && inSwift
 }
 
 // setsDeniedAttribute reports whether a request sets tags, a retention or a legal hold that the policy denies.

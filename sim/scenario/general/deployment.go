@@ -33,6 +33,9 @@ func (r *run) readDeployment() error {
 	drawn := stratified(r.world, "deployment", managedCluster, singleNode, manual)
 	forClusters := slices.DeleteFunc(slices.Sorted(maps.Keys(options)), func(name string) bool {
 		neutral := []string{DeploymentOption, ChangeOption, LengthOption, CaseOption, VaryOption, engine.PartsOption}
+		if options[DeploymentOption] == managedCluster {
+			neutral = append(neutral, FeaturesOption)
+		}
 		return slices.Contains(neutral, name) || name == CasesOption && options[name] == toolCases
 	})
 	switch {
