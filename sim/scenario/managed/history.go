@@ -105,6 +105,9 @@ func (o *Operator) commit(m *machine, doc *document) {
 func (o *Operator) changeRings(doc *document) {
 	h := &o.history
 	for _, spec := range doc.Rings {
+		if h.latest().Builders[spec.Name].Converging && !doc.Builders[spec.Name].Converging {
+			o.checkMoved(spec.Name, fmt.Sprintf("the end of the %s ring's rebalance in version %d", spec.Name, doc.Version))
+		}
 		if doc.Builders[spec.Name].File == nil || doc.RingsVersion != doc.Version {
 			continue
 		}
@@ -154,11 +157,19 @@ func (o *Operator) checkStep(spec cluster.Ring, before, after *ring.Ring) {
 	if doc.Paused {
 		o.fail("paused", "%s comes while the reconciler is paused", step)
 	}
-	for _, it := range o.history.moving[spec.Name] {
-		if !rebuilds && !o.has(it) {
-			o.fail("unsettled", "%s comes before %s:%s has received %s", step, o.machineAt(it.device.IP).name, it.device.Device, it.dir)
+	if !rebuilds {
+		o.checkMoved(spec.Name, step)
+	}
+}
+
+// checkMoved checks that the data has followed the last step of a ring before an event.
+func (o *Operator) checkMoved(name, event string) {
+	for _, it := range o.history.moving[name] {
+		if !o.has(it) {
+			o.fail("unsettled", "%s comes before %s:%s has received %s", event, o.machineAt(it.device.IP).name, it.device.Device, it.dir)
 		}
 	}
+	delete(o.history.moving, name)
 }
 
 // itemsToMove returns the items that the new primaries of a ring must get, because all old ones have them.
