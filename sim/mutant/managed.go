@@ -11,6 +11,8 @@ func managedBugs() []Mutant {
 			Edit{"impl/cluster/lineage.go", "return n.ID != 0 && (key == n.AgentKey || key == n.Key && d.Upgrading())", "return key == n.AgentKey || key == n.Key"},
 			Edit{"impl/cluster/lineage.go", "return d.Format == 1 || d.Keys == KeysListed }", "return true }"},
 			Edit{"impl/cluster/agent/server.go", "stamp != doc.Stamp() && (stamp", "stamp == \"\" && (stamp"}),
+		foundWith("managed", "change=join", "managed-displaced-replica-stops-voting", "a replica stops voting before its successor can, so one failure during a rebalance is an outage", "model/unavailable",
+			Edit{"impl/lib/caspaxos/substitutes.go", "if !slices.Contains(primaries, m.ID) && usable(m.ID) {", "if !slices.Contains(primaries, m.ID) && usable(m.ID) && m.ID < 0 {"}),
 		foundWith("managed", "change=join", "managed-rebalances-twice", "a step rebalances twice, and moves two replicas of a partition", "managed/two replicas",
 			Edit{"impl/cluster/reconcile/step.go", "\t_, failed := b.Rebalance(", "\tif !rebuilds {\n\t\t_, _ = b.Rebalance(builder.SeedNumber(0))\n\t\tb.PretendMinPartHoursPassed()\n\t}\n\t_, failed := b.Rebalance("},
 			Edit{"impl/cluster/reconcile/step.go", "moved += n; n > 1 {", "moved += n; n < 0 {"}),

@@ -67,7 +67,7 @@ func (o *Operator) disturbMachines(ctx context.Context, name string) {
 		if n > 0 && !o.awaitStep(rings) {
 			return
 		}
-		if o.world.Part(part) {
+		if undisturbed := n > 0 && rng.IntN(3) == 0; !undisturbed && o.world.Part(part) { // a fault also keeps the reconciler from hurrying
 			o.sleep(between(rng, 0, pick(rng, 10*time.Millisecond, time.Second, 20*time.Second, 20*time.Second, time.Minute)))
 			o.disturbMachine(ctx, rng)
 		}
