@@ -29,7 +29,7 @@ func (n *Node) do(ctx context.Context, f func() error) error {
 	case <-n.stopped:
 		return errors.Join(errStopped, ErrNoLeader)
 	case <-ctx.Done():
-		return ctx.Err()
+		return errors.Join(ctx.Err(), ErrNoLeader)
 	}
 	select {
 	case err := <-done:
