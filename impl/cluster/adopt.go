@@ -20,12 +20,15 @@ type Handover struct {
 	Builders map[string]*builder.Builder
 	// CA, if not empty, is the value of Spec.CA with which the nodes use TLS already. Members is their members file.
 	CA, Members string
+	// Epoch is that of the cluster from which the builders were exported, or 0.
+	Epoch int64
 }
 
 // Adopt returns the first document of a cluster that was set up by hand or released. No machine has joined it yet, and
 // its spec asks for exactly the rings that it has.
 func Adopt(h Handover, now time.Time) (_ *Document, err error) {
 	d := &Document{Spec: Spec{CA: h.CA, Files: map[string]string{}, WeightPerGiB: 1, StepInterval: DefaultStepInterval}, Builders: map[string]Builder{}}
+	d.Epoch = h.Epoch
 	if d.CA == "" {
 		if d.CA, err = NewAuthority(now); err != nil {
 			return nil, err

@@ -12,8 +12,9 @@ import (
 type Lineage struct {
 	// Cluster is derived from the CA, and so outlasts a recovery.
 	Cluster string `json:"cluster,omitempty"`
-	// Epoch is the time of the "init" or "adopt" that began the sequence, in milliseconds. Unlike a counter, it also
-	// differs between two recoveries from one backup. It is firstEpoch in a cluster that had format 1.
+	// Epoch is the time of the "init" or "adopt" that began the sequence, in milliseconds, or else one more than the
+	// epoch before. Unlike a counter, it also differs between two recoveries from one backup. It is firstEpoch in a
+	// cluster that had format 1.
 	Epoch int64 `json:"epoch,omitempty"`
 }
 
@@ -22,11 +23,11 @@ const firstEpoch = 1
 // Stamp returns the lineage as one word.
 func (l Lineage) Stamp() string { return fmt.Sprint(l.Cluster, "/", l.Epoch) }
 
-// Begin makes d the first document of a new lineage.
+// Begin makes d the first document of a new lineage, whose epoch exceeds the one that d has.
 func (d *Document) Begin(now time.Time) error {
 	ca, err := d.Authority()
 	if err == nil {
-		d.Format, d.Version, d.Lineage = Format, 1, Lineage{ca.clusterID(), max(now.UnixMilli(), firstEpoch+1)}
+		d.Format, d.Version, d.Lineage = Format, 1, Lineage{ca.clusterID(), max(now.UnixMilli(), d.Epoch+1, firstEpoch+1)}
 	}
 	return err
 }
@@ -34,6 +35,18 @@ func (d *Document) Begin(now time.Time) error {
 func (a *Authority) clusterID() string {
 	sum := sha256.Sum256(a.pair.Leaf.Raw)
 	return hex.EncodeToString(sum[:8])
+}
+
+// Contradicts reports whether two committed documents name different changes for one version.
+func (d *Document) Contradicts(o *Document) bool {
+	if d.Version < o.Version {
+		d, o = o, d
+	}
+	return d.hasOtherChange(o.Version, o.History[0].ID)
+}
+
+func (d *Document) hasOtherChange(version uint64, id string) bool {
+	return slices.ContainsFunc(d.History, func(c Change) bool { return c.Version == version && c.ID != id })
 }
 
 // KeyStage says how far the agents of an upgraded cluster are with the change from their servers' keys to their own.
@@ -72,6 +85,20 @@ func (d *Document) AgentWithKey(key string) *Node {
 // Upgrading reports whether the document has a stage of the upgrade from format 1 ahead of it.
 func (d *Document) Upgrading() bool { return d.Format == 1 || d.Keys != KeysSeparate }
 
+// UpgradeStages is the number of times that Upgrade is called for a cluster.
+const UpgradeStages = 3
+
+// NextStage returns the number of the stage that Upgrade would take, from 1.
+func (d *Document) NextStage() int {
+	switch {
+	case d.Format == 1:
+		return 1
+	case d.Keys == KeysListed:
+		return 2
+	}
+	return UpgradeStages
+}
+
 // Upgrade takes the next stage, and returns what that changes. agentKeys has the fingerprints of all members by their names.
 func (d *Document) Upgrade(agentKeys map[string]string) (what string) {
 	switch {
@@ -95,9 +122,12 @@ type Standing string
 // The standings.
 const (
 	Unobjectionable Standing = ""
-	Foreign         Standing = "foreign"    // it is of another cluster
-	Superseded      Standing = "superseded" // it is from before a recovery
-	ShutOut         Standing = "shut out"   // it has been removed or locked out
+	Foreign         Standing = "foreign"     // it is of another cluster
+	Superseded      Standing = "superseded"  // it is from before a recovery
+	ShutOut         Standing = "shut out"    // it has been removed or locked out
+	PreUpgrade      Standing = "pre-upgrade" // it is a member, restored from before the agents had their own keys
+	LaterEpoch      Standing = "later epoch" // the agent is from before a recovery, or has been recovered with a slow clock
+	Forgotten       Standing = "forgotten"   // the agent lacks changes that the machine has, and cannot catch up
 )
 
 // Claim is what a machine believes about its membership.
@@ -105,17 +135,38 @@ type Claim struct {
 	Lineage
 	Version uint64 `json:"version"`
 	Key     string `json:"key"`
+	// Change is the ID of the change that has led to Version.
+	Change string `json:"change,omitempty"`
 }
 
-// Judge returns the standing of a machine. A document that is older than the claim proves nothing.
+// Judge returns the standing of a machine. A document that is older than the claim, or of another history, proves no exclusion.
 func (d *Document) Judge(c Claim) Standing {
 	switch {
 	case c.Cluster != d.Cluster:
 		return Foreign
 	case c.Epoch < d.Epoch:
 		return Superseded
-	case c.Epoch == d.Epoch && c.Version < d.Version && d.AgentWithKey(c.Key) == nil:
+	case c.Epoch > d.Epoch:
+		return LaterEpoch
+	case d.AgentWithKey(c.Key) != nil:
+		return Unobjectionable
+	case slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.ID != 0 && n.Key == c.Key }):
+		return PreUpgrade
+	case c.Change != "" && d.hasOtherChange(c.Version, c.Change):
+		return Forgotten
+	case c.Version < d.Version:
 		return ShutOut
+	case c.Version > d.Version && d.countAgents() == 1: // it knows nobody from whom to learn
+		return Forgotten
 	}
 	return Unobjectionable
+}
+
+func (d *Document) countAgents() (count int) {
+	for _, n := range d.Nodes {
+		if n.ID != 0 {
+			count++
+		}
+	}
+	return count
 }

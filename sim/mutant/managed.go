@@ -6,7 +6,7 @@ func managedBugs() []Mutant {
 		foundBy("managed", "managed-swap-not-compared", "of two concurrent changes of one version, the second overwrites the first on nodes that restart or catch up", "managed/agreement",
 			Edit{"impl/cluster/consensus/value.go", "case p.Version != v.Version+1:", "case p.Version < v.Version:"}),
 		foundBy("managed", "managed-restored-member-keeps-id", "an agent that was restored from a snapshot goes on under its old ID, and never catches up", "managed/convergence",
-			Edit{"impl/cluster/consensus/regression.go", "	if n.failure = l.check(m, floor); n.failure != nil {\n		return n.failure\n", "	if err := l.check(m, floor); err != nil {\n		return err\n"}),
+			Edit{"impl/cluster/consensus/regression.go", "		n.failure = err\n", ""}),
 		foundBy("managed", "managed-accepts-other-epoch", "the agents of a recovered cluster accept a machine from before the recovery", "managed/recovery",
 			Edit{"impl/cluster/lineage.go", "return n.ID != 0 && (key == n.AgentKey || key == n.Key && d.Upgrading())", "return key == n.AgentKey || key == n.Key"},
 			Edit{"impl/cluster/lineage.go", "return d.Format == 1 || d.Keys == KeysListed }", "return true }"},

@@ -12,6 +12,7 @@
 //	GET  /status          the Status of the node
 //	GET  /read            the document and the fence, with the Freshness in the query's "want" if possible
 //	GET  /document        the node's own copy, which may be stale; 304 unless its version exceeds the query's "after"
+//	GET  /log             the consensus.Mark of the last entry that the node has applied
 //	PUT  /document        replaces the document; 409 unless the body has the next version, and the query the present "fence"
 //	GET  /builder         the builder file with the query's "hash"
 //	POST /disks           inspects the disks at a list of paths
@@ -28,7 +29,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -154,7 +154,8 @@ func (a *Agent) open() (err error) {
 	}
 	a.mu.changed = make(chan struct{})
 	a.consensus = consensus.New(a.host, consensus.Config{
-		ID: a.self.ID, File: dir.file(raftFile), Send: a.send, Admit: a.admitMessage, Commit: a.commit, Members: a.members,
+		ID: a.self.ID, File: dir.file(raftFile), Send: a.send, Admit: a.admitMessage,
+		Contradicts: a.contradicts, Commit: a.commit, Members: a.members,
 	})
 	a.peers, err = newClient(a.host, dir, a.self, keys, a.mu.doc)
 	return err
@@ -247,8 +248,7 @@ func (a *Agent) accept(v consensus.Value, doc, have *cluster.Document) error {
 	if doc.Lineage != have.Lineage { // the log has been copied from elsewhere
 		return fmt.Errorf("%w: its log is of another cluster or epoch", consensus.ErrStateLost)
 	}
-	i := slices.IndexFunc(doc.History, func(c cluster.Change) bool { return c.Version == have.Version })
-	if i >= 0 && doc.History[i].ID != have.History[0].ID {
+	if doc.Contradicts(have) {
 		return consensus.ErrDiverged
 	}
 	err := errors.Join(
@@ -308,6 +308,9 @@ func (a *Agent) install(in *installer) *cluster.Document {
 func (a *Agent) keepInstalled(ctx context.Context, in *installer) error {
 	for ctx.Err() == nil {
 		doc := a.install(in)
+		if err := a.builders.repair(doc); err != nil {
+			a.host.Log.Warn("cannot repair a builder", "error", err)
+		}
 		if stored, err := a.consensus.Stored(ctx); err == nil && in.saved == doc.Version && doc.Format > 1 {
 			if err := a.builders.sweep(append(stored, doc.Encode())); err != nil {
 				a.host.Log.Warn("cannot delete an old builder", "error", err)

@@ -123,6 +123,19 @@ func (s *builderStore) putAll(doc *cluster.Document, again bool) error {
 	return nil
 }
 
+// repair writes those builder files of a document again that cannot be read.
+func (s *builderStore) repair(doc *cluster.Document) (err error) {
+	if doc.Format == 1 { // it contains them
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(doc.Builders)) {
+		if b := doc.Builders[name]; !s.dir.has(s.fs, path.Join(buildersDir, b.Sum()), b.File) {
+			err = errors.Join(err, s.put(b.File))
+		}
+	}
+	return err
+}
+
 // sweep deletes the files that none of some encoded documents needs, once builderGrace is over.
 func (s *builderStore) sweep(documents [][]byte) (err error) {
 	s.writing <- struct{}{}

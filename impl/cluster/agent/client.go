@@ -163,6 +163,9 @@ func (c *Client) decode(text []byte) (*cluster.Document, error) {
 	} else if doc.Lineage != c.newest().Lineage {
 		return nil, errOtherLineage
 	}
+	if doc.Contradicts(c.newest()) { // its members must not displace those of this history
+		return doc, nil
+	}
 	members := *doc
 	members.Builders = nil // the caller fills them in
 	c.learn(&members)

@@ -103,6 +103,26 @@ func (d Dir) installTLS(h *host.Host, doc *cluster.Document, n *cluster.Node, ke
 	if err := errors.Join(d.put(h.FS, caFile, ca.Certificate()), d.put(h.FS, membersFile, []byte(doc.Members()))); err != nil {
 		return err
 	}
+	return d.installCertificate(h, doc, ca, n.Name, key)
+}
+
+// renewCertificate renews the certificate that the servers have, if that is due. It changes no other file, so the
+// document may be older than those.
+func (d Dir) renewCertificate(h *host.Host, doc *cluster.Document, n *cluster.Node) error {
+	ca, err := doc.Authority()
+	if err != nil {
+		return err
+	} else if !d.has(h.FS, caFile, ca.Certificate()) {
+		return fmt.Errorf("%s is not the CA of the agent's cluster", d.file(caFile))
+	}
+	key, err := d.readKey(h.FS)
+	if err != nil {
+		return err
+	}
+	return d.installCertificate(h, doc, ca, n.Name, key)
+}
+
+func (d Dir) installCertificate(h *host.Host, doc *cluster.Document, ca *cluster.Authority, name string, key ed25519.PrivateKey) error {
 	now, lifetime := h.Clock.Now(), cluster.CertificateLifetime
 	if doc.Released {
 		lifetime = cluster.AuthorityLifetime
@@ -111,7 +131,7 @@ func (d Dir) installTLS(h *host.Host, doc *cluster.Document, n *cluster.Node, ke
 	if err == nil && key.Equal(have.PrivateKey) && ca.HasIssued(have.Leaf) && !cluster.NeedsRenewal(have.Leaf, now, lifetime) {
 		return nil
 	}
-	text, err := ca.Issue(n.Name, key, now, lifetime)
+	text, err := ca.Issue(name, key, now, lifetime)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"apus/impl/cluster"
@@ -20,7 +21,7 @@ const discoverInterval = 3 * time.Second
 // It returns errNewID if the agent must start again.
 func (a *Agent) participate(ctx context.Context, in *installer, err error) error {
 	if err == nil {
-		err = runAll(ctx, a.consensus.Run, a.fetchBuilders, a.discover, a.reconcile, a.upgrade, func(ctx context.Context) error {
+		err = runAll(ctx, a.consensus.Run, a.fetchBuilders, a.discover, a.watchForks, a.reconcile, a.upgrade, func(ctx context.Context) error {
 			return a.keepInstalled(ctx, in)
 		})
 	}
@@ -28,12 +29,24 @@ func (a *Agent) participate(ctx context.Context, in *installer, err error) error
 	switch {
 	case errors.Is(err, consensus.ErrDiverged):
 		a.abstain(fmt.Errorf(`%w; to keep them, see "The quorum is lost" in the manual; to give them up, %s`, err, joinAgain))
-		<-ctx.Done()
-		return nil
+		return a.keepCertificate(ctx)
 	case errors.Is(err, consensus.ErrStateLost):
-		return a.rejoin(ctx, err)
+		return runAll(ctx, a.keepCertificate, func(ctx context.Context) error { return a.rejoin(ctx, err) })
 	}
 	return err
+}
+
+// keepCertificate renews the servers' certificate while the agent installs no documents. Serving data must not depend on the consensus.
+func (a *Agent) keepCertificate(ctx context.Context) error {
+	for ; ctx.Err() == nil; _ = host.Sleep(ctx, reinstallInterval) {
+		doc := a.document()
+		if n := a.peers.Self(doc); n != nil && !a.cfg.Dir.IsReleased(a.host.FS) {
+			if err := a.cfg.Dir.renewCertificate(a.host, doc, n); err != nil {
+				a.host.Log.Error("cannot renew the servers' certificate", "error", err)
+			}
+		}
+	}
+	return nil
 }
 
 // abstain reports why the agent takes no part in the consensus.
@@ -96,6 +109,10 @@ func (a *Agent) rejoin(ctx context.Context, cause error) error {
 		return err
 	}
 	for ; ctx.Err() == nil; _ = host.Sleep(ctx, discoverInterval) {
+		if a.wasSoleVoter(ctx) {
+			a.abstain(fmt.Errorf("%w; %s", cause, a.soleVoterRemedy()))
+			continue
+		}
 		id := newID()
 		doc, err := a.peers.update(ctx, func(next *cluster.Document) (by, what string, err error) {
 			self := a.peers.Self(next)
@@ -117,6 +134,24 @@ func (a *Agent) rejoin(ctx context.Context, cause error) error {
 	return nil
 }
 
+// wasSoleVoter reports whether there is nobody who could give the agent a new ID: it knows no other member, or all name it
+// as the only voter. It must not found a new group by itself, because the state that it has lost may have had more voters or later rings.
+func (a *Agent) wasSoleVoter(ctx context.Context) bool {
+	return !slices.ContainsFunc(a.otherMembers(), func(n cluster.Node) bool {
+		s, err := a.peers.status(ctx, &n)
+		return err != nil || !slices.Equal(s.Voters, []uint64{a.self.ID})
+	})
+}
+
+func (a *Agent) soleVoterRemedy() string {
+	remedy := `on the machine with the highest version, run "apus cluster export DIR", "apus cluster reset --force --keep-files" and ` +
+		`"apus cluster adopt --replace-config DIR", as under "The quorum is lost" in the manual`
+	if a.cfg.Dir.Wanted(a.host.FS) == "" && len(a.peers.newest().Builders) == 0 { // there is nothing to export
+		remedy = `run "apus cluster reset --force" on every machine, and then "apus cluster init"`
+	}
+	return fmt.Sprintf("it was the only voter, as far as it knows; if the agents of other machines have a leader, %s; otherwise, %s", joinAgain, remedy)
+}
+
 // upgrade takes a cluster of release 0.4 through the stages of cluster.Document.Upgrade, while this node is the leader.
 func (a *Agent) upgrade(ctx context.Context) error {
 	for s := a.state(); ctx.Err() == nil; s = a.await(ctx, reconcileInterval, newerThan(s.doc)) {
@@ -129,16 +164,25 @@ func (a *Agent) upgrade(ctx context.Context) error {
 	return nil
 }
 
-// takeStage commits the next stage if every member can read it, and has the present one.
+// AwaitedByUpgrade returns the names of the members that cannot read the next stage of the upgrade, or lack the present one.
+func AwaitedByUpgrade(doc *cluster.Document, statuses map[string]Status) (names []string) {
+	for _, n := range doc.Nodes {
+		if s := statuses[n.Name]; n.ID != 0 && (s.Format < cluster.Format || s.Version != doc.Version) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// takeStage commits the next stage if no member is awaited.
 func (a *Agent) takeStage(ctx context.Context, s state) {
-	statuses, failures := a.peers.Statuses(ctx, s.doc)
-	keys, ready := map[string]string{}, len(failures) == 0
+	statuses, _ := a.peers.Statuses(ctx, s.doc) // one that is missing is awaited
+	if len(AwaitedByUpgrade(s.doc, statuses)) > 0 {
+		return
+	}
+	keys := map[string]string{}
 	for name, status := range statuses {
 		keys[name] = status.AgentKey
-		ready = ready && status.Format >= cluster.Format && status.Version == s.doc.Version
-	}
-	if !ready {
-		return
 	}
 	next := s.doc.Successor()
 	record(a.host, next, byAgents, next.Upgrade(keys))

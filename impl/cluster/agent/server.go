@@ -94,6 +94,9 @@ func (a *Agent) route(ctx context.Context, req *web.Request) *web.Response {
 			return respond(json.RawMessage(doc.Encode()), nil)
 		}
 		return web.NewResponse(http.StatusNotModified)
+	case "GET /log":
+		log, err := a.consensus.Log(ctx)
+		return respond(log.Committed, err)
 	case "GET /read":
 		return respond(a.serveRead(ctx, Freshness(number("want"))), nil)
 	case "GET /builder":

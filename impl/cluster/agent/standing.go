@@ -28,7 +28,8 @@ func isRejection(err error) bool {
 }
 
 // Standing returns an error that tells the operator what to do, if the other agents refuse this machine for good.
-// The reason comes from agents that the machine cannot authenticate, so it must only be reported.
+// The reason comes from agents that the machine cannot authenticate, so no agent may act on it. It is reported, and
+// ErrExcluded lets an operator who runs "apus cluster reset" on this machine omit --force.
 func (c *Client) Standing(ctx context.Context) error {
 	doc := c.newest()
 	statuses, failures := c.Statuses(ctx, doc)
@@ -46,7 +47,7 @@ func (c *Client) Explain(ctx context.Context, doc *cluster.Document, statuses ma
 		}
 	}
 	wg.Wait()
-	var foreign error
+	var problem error
 	for i, standing := range standings {
 		switch n := doc.Nodes[i]; {
 		case standing == cluster.Superseded:
@@ -55,15 +56,23 @@ func (c *Client) Explain(ctx context.Context, doc *cluster.Document, statuses ma
 		case standing == cluster.ShutOut:
 			return fmt.Errorf(`%w, so it has been removed or locked out; "apus cluster reset" erases its state, and it can then join again`, ErrExcluded)
 		case standing == cluster.Foreign && isAlone:
-			foreign = fmt.Errorf(`the agent at %s belongs to another cluster; if this machine's cluster is gone, "apus cluster reset --force" erases its state`, n.IP)
+			problem = fmt.Errorf(`the agent at %s belongs to another cluster; if this machine's cluster is gone, "apus cluster reset --force" erases its state`, n.IP)
+		case standing == cluster.PreUpgrade:
+			problem = fmt.Errorf("this machine has been restored from before the upgrade, so the other agents refuse its key; %s", joinAgain)
+		case standing == cluster.LaterEpoch:
+			problem = fmt.Errorf(`the agent of %s has another epoch, so either it or this machine is from before a recovery; `+
+				`run "apus cluster reset --force" on that one, and join it again`, n.Name)
+		case standing == cluster.Forgotten:
+			problem = fmt.Errorf(`the agent of %s lacks changes that this machine has, and refuses it; if %[1]s has been restored from an older copy, `+
+				`run "apus cluster reset --force" there, and join it again with its disks`, n.Name)
 		}
 	}
-	return foreign
+	return problem
 }
 
 // askStanding asks the agent at an address why a request has failed. isAlone means that no other agent accepts this machine.
 func (c *Client) askStanding(ctx context.Context, doc *cluster.Document, ip string, failed error, isAlone bool) (standing cluster.Standing) {
-	body, _ := json.Marshal(cluster.Claim{Lineage: doc.Lineage, Version: doc.Version, Key: c.presentedKey()}) // it cannot fail
+	body, _ := json.Marshal(cluster.Claim{Lineage: doc.Lineage, Version: doc.Version, Key: c.presentedKey(), Change: doc.History[0].ID}) // it cannot fail
 	anyone := backend.New(publicNet{c.host.Net, func(tls.ConnectionState) error { return nil }}, backend.Config{ConnTimeout: connTimeout, NodeTimeout: connTimeout, Log: c.host.Log})
 	defer anyone.Close()
 	text, err := exchange(ctx, anyone, &backend.Request{Method: http.MethodPost, Addr: address(ip, JoinPort), Path: "/standing"}, body)

@@ -39,6 +39,8 @@ type Config struct {
 	// Admit is called with the sender of each message and the data of the values in it, before the node stores or
 	// acknowledges them. An error drops the message.
 	Admit func(ctx context.Context, from uint64, data [][]byte) error
+	// Contradicts reports whether the data of a committed value rules out those that Commit has seen. It must not wait for other nodes.
+	Contradicts func(data []byte) bool
 	// Commit is called with each new version or fence, once it is durable. It must not wait for other nodes. An error ends Run.
 	Commit func(Value) error
 	// Members returns the nodes that a value names. It must not block.
@@ -75,6 +77,10 @@ type Node struct {
 	floors map[uint64]uint64
 	// round is Status.Round, and term the term in which it has last been updated.
 	round, term uint64
+	// dispute is the last leader whose log has contradicted this one.
+	dispute dispute
+	// awaitsCampaign keeps a node that has started as the only voter from electing itself; see AllowCampaign.
+	awaitsCampaign bool
 	// failure ends Run.
 	failure error
 }
@@ -122,7 +128,7 @@ func (n *Node) restore(s *raftpb.Snapshot) {
 func (n *Node) Status() Status { return *n.status.Load() }
 
 // Run takes part in the group until ctx ends. It returns an error if it cannot save its state, and
-// ErrStateLost or ErrDiverged if it must not go on.
+// ErrStateLost or an error of Config.Commit if it must not go on.
 func (n *Node) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer n.senders.Wait()
@@ -131,9 +137,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if err := n.open(); err != nil {
 		return err
 	}
-	if slices.Equal(n.conf.GetVoters(), []uint64{n.cfg.ID}) {
-		_ = n.raft.Campaign() // otherwise the election timeout does
-	}
+	n.awaitsCampaign = n.isSoleVoter()
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	for n.failure == nil {
@@ -145,7 +149,10 @@ func (n *Node) Run(ctx context.Context) error {
 		n.updateStatus()
 		select {
 		case <-ticker.C:
-			n.raft.Tick()
+			if !n.awaitsCampaign {
+				n.raft.Tick()
+			}
+			n.dispute.ticksLeft = max(n.dispute.ticksLeft-1, 0)
 			n.raiseFloors()
 			n.adjustMembers()
 		case do := <-n.work:
@@ -156,6 +163,8 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	return n.failure
 }
+
+func (n *Node) isSoleVoter() bool { return slices.Equal(n.conf.GetVoters(), []uint64{n.cfg.ID}) }
 
 func (n *Node) updateStatus() {
 	now := n.raft.BasicStatus()

@@ -64,11 +64,21 @@ func TestMessagesThatProveALoss(t *testing.T) {
 		"a peer has seen more":          {&raftpb.Message{Type: raftpb.MsgPreVote.Enum()}, 13, ErrStateLost},
 		"the node only lags":            {appendAfter(5, position{50, 5}, 5), 0, nil},
 		"an uncommitted entry differs":  {appendAfter(5, position{10, 3}, 5), 0, nil},
-		"a committed entry differs":     {appendAfter(5, position{9, 3}, 5), 0, ErrDiverged},
-		"the leader's log is shorter":   {appendAfter(5, position{4, 2}, 5), 0, ErrDiverged},
+		"a committed entry differs":     {appendAfter(5, position{9, 3}, 5), 0, errDisputed},
+		"the leader's log is shorter":   {appendAfter(5, position{4, 2}, 5), 0, errDisputed},
 		"a former leader may differ":    {appendAfter(2, position{9, 2}, 2), 0, nil},
 	} {
 		assert.ErrorIs(t, l.check(c.m, c.floor), c.want, name)
+	}
+}
+
+func TestMarksOfDifferentLogs(t *testing.T) {
+	own := Mark{Index: 10, Term: 3, Version: 5}
+	for other, want := range map[Mark]bool{
+		{}: false, own: false, {9, 2, 4}: false, {11, 4, 5}: false,
+		{10, 4, 5}: true, {9, 4, 4}: true, {11, 2, 6}: true, {11, 4, 4}: true, {9, 3, 6}: true,
+	} {
+		assert.Equal(t, []bool{want, want}, []bool{own.Excludes(other), other.Excludes(own)}, other)
 	}
 }
 
