@@ -103,6 +103,9 @@ func (u nodeUsers) protect(dir string) error {
 		if name != agent.StateDir && shared[name] == agent.Private {
 			own(name, u.agent, 0o600, 0o700)
 		}
+		if errors.Is(failed, fs.ErrNotExist) { // the machine is about to become a node
+			return nil
+		}
 		return failed
 	})
 	for name, access := range shared {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -26,6 +27,9 @@ import (
 // This file has the commands that pass a cluster between an operator's hands and its agents.
 
 const maxConfSize = 4 << 20
+
+// epochFile has the epoch of an exported cluster, so that an adoption begins a later one whatever its clock says.
+const epochFile = "cluster-epoch"
 
 // ownFiles is what a machine that was set up by hand has in its directory.
 type ownFiles struct {
@@ -140,6 +144,9 @@ func (s *session) adoptCommand(f *pflag.FlagSet) action {
 		doc.CalibrateWeights(doc.Member(self.ID))
 		token, err := doc.Invite(&self, s.host.Clock.Now().Add(defaultTokenLifetime))
 		if err == nil {
+			err = s.protect()
+		}
+		if err == nil {
 			err = s.dir.Found(s.host, doc, self.ID, key, "adopt")
 		}
 		if err != nil {
@@ -180,7 +187,25 @@ func (s *session) readCluster(from string) (*cluster.Document, error) {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+	if h.Epoch, err = s.readEpoch(path.Join(from, epochFile)); err != nil {
+		return nil, err
+	}
 	return cluster.Adopt(h, s.host.Clock.Now())
+}
+
+// readEpoch returns 0 if there is no such file.
+func (s *session) readEpoch(file string) (int64, error) {
+	text, err := host.ReadText(s.host.FS, file, maxConfSize)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	} else if err != nil {
+		return 0, err
+	}
+	epoch, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 52) // JSON tools keep 53 bits
+	if err != nil {
+		return 0, fmt.Errorf("%s is damaged; remove it, and check this machine's clock", file)
+	}
+	return int64(epoch), nil
 }
 
 // readConfs returns this machine's configuration files by name.
@@ -241,6 +266,7 @@ func (s *session) exportCommand(*pflag.FlagSet) action {
 // writeBuilders writes what a later adoption needs.
 func (s *session) writeBuilders(doc *cluster.Document, dir string) error {
 	err := host.ReplaceSecret(s.host.FS, path.Join(dir, agent.AuthorityFile), []byte(doc.CA))
+	err = cmp.Or(err, host.ReplaceFile(s.host.FS, path.Join(dir, epochFile), fmt.Appendln(nil, doc.Epoch)))
 	for _, r := range doc.Rings {
 		err = cmp.Or(err, host.ReplaceFile(s.host.FS, path.Join(dir, r.Name+".builder"), doc.Builders[r.Name].File))
 	}

@@ -169,6 +169,9 @@ func (s *session) initCommand(f *pflag.FlagSet) action {
 		}
 		token, err := doc.Invite(&self, s.host.Clock.Now().Add(defaultTokenLifetime))
 		if err == nil {
+			err = s.protect()
+		}
+		if err == nil {
 			err = s.dir.Found(s.host, doc, self.ID, key, "init")
 		}
 		if err != nil {
@@ -205,11 +208,20 @@ func endpoint(doc *cluster.Document, n *cluster.Node) string {
 	return map[bool]string{false: "http://", true: "https://"}[doc.HasTLS()] + net.JoinHostPort(n.IP, strconv.Itoa(doc.Port("proxy")))
 }
 
+// protect takes the node's directory, if it exists, from the servers' user. That must precede the first write of the
+// agent's state, which the owner of the directory could redirect, and be repeated for the new files.
+func (s *session) protect() error {
+	if sys, ok := s.sys.(Separator); ok && s.exists(string(s.dir)) {
+		return sys.Protect(string(s.dir))
+	}
+	return nil
+}
+
 // start gives the node's files and disks to their users, and starts its processes.
 func (s *session) start(ctx context.Context, m *machine, n *cluster.Node) error {
 	started, err := false, s.saveReplacedFiles(m)
-	if sys, ok := s.sys.(Separator); ok && err == nil {
-		err = sys.Protect(string(s.dir))
+	if err == nil {
+		err = s.protect()
 	}
 	for _, d := range n.Disks {
 		if disk := path.Join(n.Root, d.Name); err == nil && !n.OwnConfig && s.exists(disk) {
@@ -289,7 +301,10 @@ func (s *session) joinCommand(f *pflag.FlagSet) action {
 		if err != nil {
 			return unlessDryRun(err)
 		}
-		doc, err := s.dir.Accept(s.host, offer, self.ID, key)
+		var doc *cluster.Document
+		if err = s.protect(); err == nil {
+			doc, err = s.dir.Accept(s.host, offer, self.ID, key)
+		}
 		if err != nil {
 			return fmt.Errorf("%w; the cluster lists this machine now, so run the command again", err)
 		}
