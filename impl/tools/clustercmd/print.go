@@ -115,6 +115,9 @@ func (st *Status) text(verbose bool) string {
 		}
 		b.WriteString("\n")
 	}
+	if u := st.Upgrade; u != nil {
+		fmt.Fprintf(&b, "Upgrading: stage %d of %d waits for %s.\n", u.Stage, cluster.UpgradeStages, cmp.Or(strings.Join(u.Awaits, ", "), "the leader"))
+	}
 	if st.Waiting != "" && !st.Settled {
 		fmt.Fprintf(&b, "Waiting: %s.\n", st.Waiting)
 	} else if st.Paused {

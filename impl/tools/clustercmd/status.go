@@ -29,6 +29,7 @@ type Status struct {
 	Released bool              `json:"released"`
 	Waiting  string            `json:"waiting,omitempty"`
 	Progress *progress         `json:"progress,omitempty"`
+	Upgrade  *upgrade          `json:"upgrade,omitempty"`
 	Machines []machineStatus   `json:"machines"`
 	Capacity []health.Capacity `json:"capacity"`
 	Problems []string          `json:"problems"`
@@ -61,6 +62,13 @@ type progress struct {
 	Total int `json:"total"`
 	// Remaining is an estimate in seconds, or 0 while there is none.
 	Remaining int64 `json:"remaining_seconds"`
+}
+
+// upgrade describes the next stage of the agents' upgrade from release 0.4.
+type upgrade struct {
+	Stage int `json:"stage"`
+	// Awaits names the machines whose agents are down, lag, or have the old release.
+	Awaits []string `json:"awaits,omitempty"`
 }
 
 // drained is the state that status shows for a machine or disk that has handed off all its data.
@@ -131,6 +139,9 @@ func (s *session) gather(ctx context.Context, c *agent.Client) *Status {
 		}
 	}
 	st.addMachines(doc, statuses, failures)
+	if doc.Upgrading() && !doc.Released {
+		st.Upgrade = &upgrade{doc.NextStage(), agent.AwaitedByUpgrade(doc, statuses)}
+	}
 	if doc.Built() {
 		age := time.Duration(0)
 		for _, one := range statuses {
