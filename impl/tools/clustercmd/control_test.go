@@ -171,10 +171,7 @@ func TestMachineFromBeforeARecovery(t *testing.T) {
 		for _, b := range lost {
 			b.stop()
 		}
-		survivor.run("export /rescue")
-		survivor.run("reset --force --keep-files")
-		survivor.run("adopt --replace-config /rescue" + survivor.place())
-		survivor.start()
+		survivor.recoverAlone()
 		after := survivor.document()
 		require.Equal(t, before.Cluster, after.Cluster)
 		require.Greater(t, after.Epoch, before.Epoch)
@@ -371,27 +368,32 @@ func TestServersHaveNoControl(t *testing.T) {
 	})
 }
 
-// The archive has the directories of three machines in format version 13, as release 0.4 (f1b1cd7e) wrote them after
-// "init", "join" and "pause". The agent of s3 was stopped before the last command.
-func TestStateOfRelease04(t *testing.T) {
+// ofRelease04 returns three stopped machines and their files in format version 13, as release 0.4 (f1b1cd7e) wrote them
+// after "init", "join" and "pause". The agent of s3 was stopped before the last command.
+func (s *site) ofRelease04() ([]*box, map[string]backup) {
 	packed, err := os.ReadFile("testdata/f1b1cd7e.tar.gz")
-	require.NoError(t, err)
+	require.NoError(s.t, err)
 	unpacked, err := gzip.NewReader(bytes.NewReader(packed))
-	require.NoError(t, err)
+	require.NoError(s.t, err)
 	files, archive := map[string]backup{"s1": {}, "s2": {}, "s3": {}}, tar.NewReader(unpacked)
 	for entry, err := archive.Next(); err != io.EOF; entry, err = archive.Next() {
-		require.NoError(t, err)
+		require.NoError(s.t, err)
 		if machine, name, _ := strings.Cut(entry.Name, "/etc"); entry.Typeflag == tar.TypeReg {
 			files[machine][wholeDir+name], err = io.ReadAll(archive)
-			require.NoError(t, err)
+			require.NoError(s.t, err)
 		}
 	}
+	time.Sleep(time.Until(time.Date(2027, 2, 1, 0, 0, 0, 0, time.UTC)))
+	all := []*box{s.add(), s.add(), s.add()}
+	for _, b := range all {
+		b.restore(wholeDir, files[b.name])
+	}
+	return all, files
+}
+
+func TestStateOfRelease04(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
-		time.Sleep(time.Until(time.Date(2027, 2, 1, 0, 0, 0, 0, time.UTC)))
-		all := []*box{s.add(), s.add(), s.add()}
-		for _, b := range all {
-			b.restore(wholeDir, files[b.name])
-		}
+		all, files := s.ofRelease04()
 		old := all[0].document()
 		all[0].start()
 		all[1].start()

@@ -85,10 +85,11 @@ func (s *site) found(machines int) []*box {
 
 func (b *box) place() string { return " --directories --address " + b.ip + " " }
 
+func (b *box) token() string { return regexp.MustCompile(`apus1-\S+`).FindString(b.run("token")) }
+
 func (b *box) join(through *box, options ...string) {
 	b.t.Helper()
-	token := regexp.MustCompile(`apus1-\S+`).FindString(through.run("token"))
-	b.run("join --yes --accept-risk " + token + " /srv/node/a" + b.place() + strings.Join(options, " "))
+	b.run("join --yes --accept-risk " + through.token() + " /srv/node/a" + b.place() + strings.Join(options, " "))
 	b.start()
 }
 
