@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
+	"unsafe"
 
 	"apus/cmd/version"
 	"apus/impl/client/iamapi"
@@ -65,4 +67,14 @@ func systemctl(ctx context.Context, verb string, servers bool) error {
 		return fmt.Errorf("systemctl %s --now: %w: %s", verb, err, out)
 	}
 	return nil
+}
+
+// hideTokens overwrites the join tokens in the process's command line, which every local user can read. os.Args keeps a copy.
+func hideTokens() {
+	for i, arg := range os.Args {
+		if _, err := cluster.ParseToken(arg); err == nil {
+			os.Args[i] = strings.Clone(arg)
+			copy(unsafe.Slice(unsafe.StringData(arg), len(arg)), strings.Repeat("x", len(arg))) // on Linux, arg is the kernel's
+		}
+	}
 }

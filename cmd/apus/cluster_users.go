@@ -51,7 +51,7 @@ func (thisMachine) Grant(dir string, names ...string) error {
 	if !ok {
 		return nil
 	}
-	root, err := os.OpenRoot(dir)
+	root, err := openOwnRoot(dir)
 	if err != nil {
 		return err
 	}
@@ -62,6 +62,31 @@ func (thisMachine) Grant(dir string, names ...string) error {
 		}
 	}
 	return err
+}
+
+// openOwnRoot opens a directory for root. It follows no link of another user, who could choose what root then changes.
+func openOwnRoot(dir string) (*os.Root, error) {
+	named, err := os.Lstat(path.Clean(dir))
+	if err != nil {
+		return nil, err
+	} else if err := refuseForeignLink(dir, named); err != nil {
+		return nil, err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil || !named.IsDir() {
+		return root, err
+	}
+	if opened, err := root.Stat("."); err != nil || !os.SameFile(named, opened) {
+		return nil, errors.Join(fmt.Errorf("%s has just been replaced; try again", dir), root.Close())
+	}
+	return root, nil
+}
+
+func refuseForeignLink(name string, info fs.FileInfo) error {
+	if st, ok := info.Sys().(*syscall.Stat_t); ok && info.Mode()&fs.ModeSymlink != 0 && st.Uid != 0 {
+		return fmt.Errorf(`%s is a symbolic link that root has not made; remove it or, if it is right, run "chown -h root" on it`, name)
+	}
+	return nil
 }
 
 func (thisMachine) Protect(dir string) error {
@@ -85,6 +110,8 @@ func (u nodeUsers) protect(dir string) error {
 		}
 		if failed == nil && info.Mode()&fs.ModeSymlink == 0 {
 			failed = errors.Join(root.Lchown(name, uid, u.group), root.Chmod(name, file))
+		} else if failed == nil {
+			failed = refuseForeignLink(path.Join(dir, name), info)
 		}
 		if !errors.Is(failed, fs.ErrNotExist) {
 			err = errors.Join(err, failed)
@@ -98,6 +125,12 @@ func (u nodeUsers) protect(dir string) error {
 	own(agent.StateDir, u.agent, 0o600, 0o750)
 	own(agent.TLSDir, u.agent, 0o600, 0o750)
 	own(agent.AuthorityFile, 0, 0o600, 0o700) // from a release or a backup
+	if err != nil {
+		return err
+	}
+	for name, mode := range u.filesOfServers(root) {
+		own(name, u.agent, mode&^0o022|0o040, 0o750)
+	}
 	shared := agent.ServersAccess()
 	failed := fs.WalkDir(root.FS(), agent.StateDir, func(name string, _ fs.DirEntry, failed error) error {
 		if name != agent.StateDir && shared[name] == agent.Private {
@@ -123,6 +156,20 @@ func (u nodeUsers) protect(dir string) error {
 		own("recon", u.servers, 0o644, 0o755)
 	}
 	return errors.Join(err, failed)
+}
+
+// filesOfServers returns the configuration files and rings that belong to the servers' user, with their permissions.
+func (u nodeUsers) filesOfServers(root *os.Root) map[string]fs.FileMode {
+	files := map[string]fs.FileMode{}
+	for _, pattern := range []string{"*.conf", "*.ring.gz"} {
+		names, _ := fs.Glob(root.FS(), pattern) // the pattern is valid
+		for _, name := range names {
+			if info, err := root.Lstat(name); err == nil && info.Mode().IsRegular() && int(info.Sys().(*syscall.Stat_t).Uid) == u.servers {
+				files[name] = info.Mode().Perm()
+			}
+		}
+	}
+	return files
 }
 
 // BecomeOwner also takes over the directory of an earlier release, which belongs to the servers' user.

@@ -50,6 +50,7 @@ func ballastSize(args []string) int {
 
 func main() {
 	runNamedCommand()
+	hideTokens()
 	root, args := rootCommand(), os.Args[1:]
 	if tool, ok := strings.CutPrefix(filepath.Base(os.Args[0]), "swift-"); ok {
 		args = append([]string{tool}, args...)

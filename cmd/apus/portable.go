@@ -26,4 +26,6 @@ func addSystemCommands(root *cobra.Command) {
 func ignoreReloads()   {}
 func runNamedCommand() {}
 
+func hideTokens() {}
+
 func localProxy() (endpoint string, keys iamapi.Credentials, err error) { return "", keys, nil }

@@ -112,7 +112,7 @@ func (d *Document) Upgrade(agentKeys map[string]string) (what string) {
 		d.Keys = KeysPresented
 		return "let the agents use their own keys"
 	}
-	d.Keys = KeysSeparate
+	d.Keys, d.Invitations = KeysSeparate, nil // the servers could create tokens until now
 	return "close the agents to the servers' keys"
 }
 

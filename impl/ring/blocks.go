@@ -35,9 +35,9 @@ func (c countingWriter) Write(p []byte) (int, error) {
 
 // newBlockWriter starts a stream. name, if not empty, is the original file name in the header
 // and must be plain ASCII.
-func newBlockWriter(w io.Writer, name string) *blockWriter {
+func newBlockWriter(w io.Writer, name string, level int) *blockWriter {
 	b := &blockWriter{out: bufio.NewWriterSize(w, 64<<10), crc: crc32.NewIEEE()}
-	deflate, err := flate.NewWriter(countingWriter{b}, flate.BestCompression)
+	deflate, err := flate.NewWriter(countingWriter{b}, level)
 	if err != nil {
 		panic(err) // only for a bad level
 	}

@@ -3,6 +3,7 @@ package ring
 import (
 	"bufio"
 	"bytes"
+	"compress/flate"
 	"compress/gzip"
 	"encoding/binary"
 	"errors"
@@ -284,7 +285,11 @@ func (r *Ring) encode(w io.Writer, format int, name string) error {
 	if err := r.writable(format); err != nil {
 		return swift.E(op, "", swift.Invalid, err)
 	}
-	b := newBlockWriter(w, name)
+	level := flate.BestCompression // as in Swift
+	if r.PartPower() > 16 {        // with few devices, that would take minutes
+		level = flate.BestSpeed
+	}
+	b := newBlockWriter(w, name, level)
 	b.writeStored(binary.BigEndian.AppendUint16([]byte(magic), uint16(format)))
 	if format == Format1 {
 		r.encodeV1(b)

@@ -159,7 +159,7 @@ func TestWeightsMustBeNumbers(t *testing.T) {
 // file2 assembles a version 2 file with correct digests. change may corrupt the index.
 func file2(meta, devs string, ids []byte, change func(index string) string) []byte {
 	var out bytes.Buffer
-	b := newBlockWriter(&out, "")
+	b := newBlockWriter(&out, "", 9)
 	b.writeStored([]byte("R1NG\x00\x02"))
 	var index []string
 	for _, s := range []struct {

@@ -56,7 +56,10 @@ func (b *Bucket) CompareConsole(ctx context.Context, key string) error {
 	c := &call{Bucket: b, ctx: ctx, op: &reference.Op{Kind: reference.Get, Key: key}}
 	got := c.visit(http.MethodGet, "/content", url.Values{"bucket": {b.Name}, "key": {key}}, "")
 	want := c.send(c.request(http.MethodGet, key))
-	if want.OK() && (got.Status != want.Status || got.text != want.text) {
+	if want.Truncated && got.OK() { // a large object has lost a segment
+		return fmt.Errorf("the console's download of %q succeeds with %d bytes, and a GET breaks off", key, len(got.text))
+	}
+	if complete := want.OK() && !want.Truncated; complete && (got.Status != want.Status || got.text != want.text) {
 		return fmt.Errorf("the console's download of %q gets %d with %d bytes, and a GET %d with %d", key, got.Status, len(got.text), want.Status, len(want.text))
 	}
 	return nil

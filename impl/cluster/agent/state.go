@@ -103,7 +103,9 @@ func (d Dir) readIdentity(fsys host.FS) (id identity, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return id, fmt.Errorf("%s: %w", d, ErrNotMember)
 	} else if err == nil {
-		err = json.Unmarshal(text, &id)
+		if json.Unmarshal(text, &id) != nil || id.ID == 0 {
+			return id, fmt.Errorf("%s is damaged; %s", d.file(identityFile), joinAgain)
+		}
 	}
 	return id, d.explain(err)
 }

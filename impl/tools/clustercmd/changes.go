@@ -85,7 +85,7 @@ func (c *consent) change(name string, edit func(ctx context.Context, v view, arg
 		var agreed *uint64 // the revision
 		what := name + " " + strings.Join(args, " ")
 		if c.remote != nil {
-			what += " (" + c.remote.By + ")"
+			what += " (" + strings.Trim(strconv.QuoteToGraphic(c.remote.By), `"`) + ")"
 		}
 		_, err := client.Update(ctx, what, func(next *cluster.Document) error {
 			if c.remote != nil && c.dryRun {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -20,6 +21,7 @@ import (
 	"apus/impl/cluster/agent"
 	"apus/impl/config"
 	"apus/impl/host"
+	"apus/impl/tools"
 	simnet "apus/sim/net"
 )
 
@@ -353,18 +355,29 @@ func TestServersHaveNoControl(t *testing.T) {
 		status, err := ReadStatus(t.Context(), proxy, wholeDir)
 		require.NoError(t, err)
 		require.Len(t, status.Machines, 3)
-		r := &Remote{Command: "undrain", Target: "s1:a", By: "ann"}
+		r := &Remote{Command: "undrain", Target: "s1:a", By: "ann\n"}
 		_, err = r.Plan(t.Context(), proxy, wholeDir)
 		require.NoError(t, err)
 		_, err = r.Apply(t.Context(), proxy, wholeDir)
 		require.NoError(t, err)
-		require.Contains(t, b.run("history"), "undrain s1:a (ann)")
+		require.Contains(t, b.run("history"), `undrain s1:a (ann\n)`)
 		_, err = (&Remote{Command: "lock-out", Target: "s1:a"}).Apply(t.Context(), proxy, wholeDir)
 		require.ErrorContains(t, err, "cannot lock-out")
 
 		require.NoError(t, host.ReplaceFile(b.fs, stateDir+"/console", []byte("wrong")))
 		_, err = r.Plan(t.Context(), proxy, wholeDir)
 		require.ErrorContains(t, err, "does not come from the console")
+	})
+}
+
+// Other users of a machine can read the arguments of a command.
+func TestTokenFromTheInput(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		first, b := s.found(3)[0], s.add()
+		var out strings.Builder
+		std := tools.Std{Dir: "/", In: iotest.OneByteReader(strings.NewReader(first.token() + "\ny\n")), Out: &out, Err: &out}
+		require.Equal(t, tools.ExitOK, Command(b)(t.Context(), b.host(), strings.Fields("join -"+b.place()), std), out.String())
+		require.Len(t, first.document().Nodes, 4)
 	})
 }
 
@@ -412,6 +425,7 @@ func TestStateOfRelease04(t *testing.T) {
 			doc := b.document()
 			require.False(t, doc.Upgrading())
 			require.True(t, doc.Paused)
+			require.Empty(t, doc.Invitations)
 			require.Equal(t, old.Lineage, doc.Lineage)
 			require.Equal(t, old.Builders["object"].File, doc.Builders["object"].File)
 			require.True(t, nodetls.IsRefusal(b.askWithServersKey(all[0])))

@@ -265,7 +265,7 @@ func (s *session) joinCommand(f *pflag.FlagSet) action {
 	m.replaceOption(f)
 	consent := s.riskOptions(f)
 	return func(ctx context.Context, args []string) error {
-		token, err := cluster.ParseToken(args[0])
+		token, err := s.readToken(args[0])
 		if err != nil {
 			return usageError{err}
 		} else if err := s.requireNew(); err != nil {
@@ -314,6 +314,16 @@ func (s *session) joinCommand(f *pflag.FlagSet) action {
 		}
 		return s.withClient(s.awaitServers)(ctx, nil)
 	}
+}
+
+// readToken parses a token, or with "-" the first line of the input. It leaves the next line for the confirmation.
+func (s *session) readToken(arg string) (cluster.Token, error) {
+	if arg == "-" {
+		if _, err := fmt.Fscanln(s.std.In, &arg); err != nil {
+			return cluster.Token{}, fmt.Errorf(`the token is "-", and the first line of the input is not one: %w`, err)
+		}
+	}
+	return cluster.ParseToken(arg)
 }
 
 // startTimeout limits the wait for the servers of a new cluster.
