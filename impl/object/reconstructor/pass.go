@@ -57,6 +57,7 @@ type partitionSync struct {
 	moved        bool // fragments were sent to other nodes
 	busy         bool // a receiver was busy
 	hasMisplaced bool // misplaced data remains
+	sentAll      bool // a handoff has sent all its data, except to the devices that it has marked as unknown
 }
 
 func (p *pass) processJob(ctx context.Context, j *repair.Job) {
@@ -133,6 +134,7 @@ func (w *partitionSync) repair(ctx context.Context) {
 	switch {
 	case !w.hasMisplaced:
 		w.moved, w.comparison.Gone = true, w.Handoff
+	case w.sentAll: // it may still vote, or hold the fragments of a primary that is down
 	case w.Handoff:
 		w.markUnknown(w.nodes...)
 	default:

@@ -32,6 +32,7 @@ type reverter struct {
 	readOnly     bool         // the device is read-only or too full for a lock file, but its data is still sent
 	forUnmounted bool         // the device has fragments of a primary that is unmounted
 	incomplete   bool         // some data could not be reverted
+	unsent       bool         // a failed device is not the only reason for that
 	tried        map[int]bool // devices, by id
 	failed       map[int]bool // devices that failed, skipped for the rest of the revert
 }
@@ -67,10 +68,15 @@ func (w *partitionSync) revert(ctx context.Context, theirs map[int][]string) (do
 		return false
 	}
 	w.stats.Success.Add(int64(len(g.tried) - len(g.failed)))
+	if !w.Handoff {
+		return !g.readOnly && !g.incomplete
+	}
+	waits := len(g.failed) > 0 || g.Votes()
+	if w.sentAll = waits && !g.unsent && !g.readOnly; w.sentAll {
+		w.markUnknown(slices.DeleteFunc(slices.Clone(w.nodes), func(d *ring.Device) bool { return !g.failed[d.ID] })...)
+	}
 	if g.keepsAll() {
 		return false
-	} else if !w.Handoff {
-		return !g.incomplete
 	}
 	gone, err := w.RemoveHandoff(ctx, w.Job, &w.stats)
 	if err != nil {
@@ -89,7 +95,7 @@ func (g *reverter) revertAll(ctx context.Context, theirs map[int][]string) error
 	for _, index := range slices.Sorted(maps.Keys(theirs)) {
 		to := primariesFor(g.Policy.EC, g.nodes, index)
 		if len(to) == 0 {
-			g.incomplete = true
+			g.incomplete, g.unsent = true, true
 			g.Log(ctx, slog.LevelWarn, fmt.Sprintf("Bad fragment index %d", index), g.LogAttrs()...)
 			continue
 		}
@@ -102,7 +108,7 @@ func (g *reverter) revertAll(ctx context.Context, theirs map[int][]string) error
 				return err
 			}
 		}
-		g.incomplete = g.incomplete || l.exceeded
+		g.incomplete, g.unsent = g.incomplete || l.exceeded, g.unsent || l.exceeded
 	}
 	if !g.Handoff {
 		return nil
@@ -146,7 +152,7 @@ func (g *reverter) revertBatch(ctx context.Context, suffixes []string, index int
 		g.tried[d.ID] = true
 		switch {
 		case errors.Is(err, ssync.ErrUnread):
-			g.incomplete = true
+			g.incomplete, g.unsent = true, true
 			g.LogLocalError(ctx, g.Job, revertErrorMessage, err)
 		case err != nil:
 			g.failed[d.ID], g.incomplete = true, true

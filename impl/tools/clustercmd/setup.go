@@ -178,7 +178,7 @@ func (s *session) initCommand(f *pflag.FlagSet) action {
 			return err
 		}
 		s.printf("Created a cluster on %s (%s) with %s. ", self.Name, self.IP, count(len(volumes), "disk"))
-		s.printInvitation(token, defaultTokenLifetime, doc.Nodes[0].Root)
+		s.printInvitation(token, defaultTokenLifetime, disksIn(doc.Nodes[0].Root))
 		s.printCredentials(doc, &self, adminKey)
 		return s.start(ctx, m, doc.Member(self.ID))
 	}
@@ -193,9 +193,12 @@ func (o initOptions) document(adminKey string, now time.Time) (*cluster.Document
 	return &cluster.Document{Spec: spec}, errors.Join(err, spec.Set("proxy-server.conf", "DEFAULT", "bind_port", strconv.Itoa(o.port)))
 }
 
-func (s *session) printInvitation(token cluster.Token, lifetime time.Duration, root string) {
-	s.printf("Within %s, run this on each further machine:\n\n    apus cluster join %s %s/*\n\n", duration(lifetime), token.String(), usertext.ShellWord(cmp.Or(root, "/srv/node")))
+func (s *session) printInvitation(token cluster.Token, lifetime time.Duration, args string) {
+	s.printf("Within %s, run this on each further machine:\n\n    apus cluster join %s\n\n", duration(lifetime), strings.TrimSpace(token.String()+" "+args))
 }
+
+// disksIn returns the shell's pattern for the disks in a directory.
+func disksIn(root string) string { return usertext.ShellWord(cmp.Or(root, "/srv/node")) + "/*" }
 
 func (s *session) printCredentials(doc *cluster.Document, n *cluster.Node, key string) {
 	url := endpoint(doc, n)
@@ -400,7 +403,7 @@ func (s *session) tokenCommand(f *pflag.FlagSet) action {
 			return err
 		})
 		if err == nil {
-			s.printInvitation(token, *lifetime, c.Self(doc).Root)
+			s.printInvitation(token, *lifetime, disksIn(c.Self(doc).Root))
 		}
 		return err
 	})

@@ -13,6 +13,8 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/ring"
+	"apus/impl/storage/health"
+	"apus/impl/tools/healthreport"
 	"apus/impl/tools/layout"
 	"apus/sim/disk"
 	"apus/sim/trial"
@@ -30,6 +32,20 @@ func (c *strongCluster) requireService(stage string) {
 	require.Equal(c.t, "second", c.Must("GET", name, "").Body)
 	require.Contains(c.t, c.Must("GET", "/v1/AUTH_a/c", "").Body, stage)
 	c.Must("DELETE", name, "")
+}
+
+// requireOnlyUnknown checks that the replicators' records blame one device. A managed cluster removes it only then.
+func (c *strongCluster) requireOnlyUnknown(victim int) {
+	status := health.Ring{Name: "object", Kind: health.Objects, Ring: c.Rings["object"]}
+	healthreport.QueryRing(c.t.Context(), c.Proxy.Host("apus"), &status)
+	for id, disk := range status.Disks {
+		if id == victim {
+			continue
+		}
+		for partition, e := range disk.Compared.Entries {
+			require.Subset(c.t, []int{victim}, e.Unknown, "device %d, partition %d", id, partition)
+		}
+	}
 }
 
 // without returns the next version of a ring, which lacks a device.
@@ -61,6 +77,7 @@ func TestMoveWithOneNodeDown(t *testing.T) {
 					c.Nodes = slices.Delete(c.Nodes, victim, victim+1)
 					c.replicate(1)
 					c.requireService("replicated")
+					c.requireOnlyUnknown(victim)
 
 					for name, ids := range primaries {
 						if i := slices.Index(ids, victim); i >= 0 {

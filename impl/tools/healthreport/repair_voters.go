@@ -145,7 +145,11 @@ func awaitRepairs(ctx context.Context, repairs []*repair, timeout time.Duration,
 		return nil, done, nil
 	})
 	if done {
-		fmt.Fprintln(out, "Repaired. All primaries of these partitions vote.")
+		verdict := "Repaired. All primaries of these partitions vote."
+		if slices.ContainsFunc(repairs, func(r *repair) bool { return len(r.refused) > 0 }) {
+			verdict = "Not finished: only the partitions that were not refused vote again. Run the command again for the others."
+		}
+		fmt.Fprintln(out, verdict)
 		return true
 	}
 	for _, r := range repairs {
