@@ -127,8 +127,11 @@ func (c *toolCase) checkFreed() {
 	if c.full == nil || c.leftovers || c.run.deployment != singleNode {
 		return
 	}
+	own := slices.DeleteFunc(c.run.objectFiles(), func(name string) bool { return slices.Contains(c.filesBefore, name) })
 	time.Sleep(time.Minute)
-	left := slices.DeleteFunc(c.run.objectFiles(), func(name string) bool { return slices.Contains(c.filesBefore, name) })
+	left := slices.DeleteFunc(c.run.objectFiles(), func(name string) bool { // daemons may write the records of earlier buckets meanwhile
+		return !slices.ContainsFunc(own, func(file string) bool { return path.Dir(file) == path.Dir(name) })
+	})
 	if c.run.report.Checks++; len(left) > 0 {
 		c.violate("space/kept", "a minute after everything was deleted, %d files remain, such as %s", len(left), left[0])
 	}
