@@ -66,6 +66,12 @@ func (x *execution) may(s Settings, a Action, key string) bool {
 	return s.aclAllows(x.User, a)
 }
 
+// hasOnlyWriteACL reports whether the user of a deletion that is admitted has no other right to it than the Swift ACL.
+func (x *execution) hasOnlyWriteACL(s Settings) bool {
+	applies, _ := s.decision(x.User, DeleteObject, x.Key, x.VersionID)
+	return x.User == Guest && !applies && !x.usesGrants()
+}
+
 // evaluatesPolicy reports whether the bucket's policy applies to the request. Otherwise any Deny closes the bucket to all but its owner.
 func (x *execution) evaluatesPolicy() bool { return !x.Swift || x.PoliciesInSwift && x.User != TempURL }
 

@@ -95,7 +95,9 @@ func (h history) after(op keyOp) (next []history) {
 				next = append(next, h)
 			}
 		case op.Kind == Delete && op.VersionID == Null && !op.Swift && i < 0:
-			next = append(next, h.uncovered())
+			if next = append(next, h.uncovered()); op.User == Guest { // its rights, which only the model knows, may not cover versions
+				next = append(next, h)
+			}
 		case op.Kind == Delete && op.VersionID != "":
 			next = append(next, h.remove(i, op.Swift))
 		case op.Kind == Restore || op.Kind.Updates():

@@ -364,7 +364,7 @@ func (x *execution) delete() Result {
 		x.undefined = "the S3 API deletes a static large object together with its segments"
 		return unspecified()
 	case x.VersionID != "":
-		return x.deleteVersion()
+		return x.deleteVersion(s)
 	case s.Archive != "" && x.conditional():
 		return x.deleteArchivedIf(s)
 	case s.Archive == Stack && x.restoreArchived(s):
@@ -423,7 +423,7 @@ func (b *Bucket) removeNull(name string) {
 	b.setKey(name, k)
 }
 
-func (x *execution) deleteVersion() Result {
+func (x *execution) deleteVersion(s Settings) Result {
 	if v, ok := x.version(majority, x.Key, x.VersionID); ok && x.protected(v) {
 		return forbidden()
 	}
@@ -434,6 +434,7 @@ func (x *execution) deleteVersion() Result {
 		return x.unlinkVersion(v, ok)
 	case ok:
 		x.removeVersion(x.Key, v.Step)
+	case x.hasOnlyWriteACL(s): // which does not cover the versions container
 	case x.VersionID == Null && x.Strong && x.state().Keys[x.Key].Current == 0: // the Swift API's tombstone counts as a null marker
 		x.commit(func(b *Bucket) { b.setKey(x.Key, b.Keys[x.Key].relinked()) })
 	}
