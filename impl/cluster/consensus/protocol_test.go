@@ -76,7 +76,7 @@ func TestMarksOfDifferentLogs(t *testing.T) {
 	own := Mark{Index: 10, Term: 3, Version: 5}
 	for other, want := range map[Mark]bool{
 		{}: false, own: false, {9, 2, 4}: false, {11, 4, 5}: false,
-		{10, 4, 5}: true, {9, 4, 4}: true, {11, 2, 6}: true, {11, 4, 4}: true, {9, 3, 6}: true,
+		{10, 4, 5}: true, {9, 4, 4}: true, {11, 2, 6}: true, {11, 4, 4}: true, {9, 3, 6}: true, {10, 3, 6}: true,
 	} {
 		assert.Equal(t, []bool{want, want}, []bool{own.Excludes(other), other.Excludes(own)}, other)
 	}

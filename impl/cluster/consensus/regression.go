@@ -45,6 +45,9 @@ func (m Mark) Excludes(o Mark) bool {
 	if m.Index > o.Index {
 		m, o = o, m
 	}
+	if m.Index == o.Index && m.Index > 0 {
+		return m != o
+	}
 	return m.Version > o.Version || position{m.Index, m.Term}.excludes(position{o.Index, o.Term})
 }
 

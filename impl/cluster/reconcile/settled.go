@@ -72,7 +72,7 @@ func survivorsSettled(r health.Ring, failed func(*ring.Device) bool, since healt
 			return waitf("%s/%s cannot be used either: %s", d.IP, d.Device, disk.Unusable)
 		case !hasReplicated(disk.Compared, survives, since):
 			return waitf("%s/%s has not replicated all its partitions of the %s ring since the last step; "+
-				`if data is lost for good, "apus cluster resume --force" takes the next`, d.IP, d.Device, r.Name)
+				`if data is lost for good, "apus cluster resume --force" takes the next step`, d.IP, d.Device, r.Name)
 		}
 	}
 	return nil

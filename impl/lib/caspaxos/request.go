@@ -44,7 +44,7 @@ type Request struct {
 	Survey bool  `json:"survey,omitempty"`
 	Ring   int64 `json:"ring,omitempty"` // version of the sender's ring, for Survey and OpResign
 
-	// Timeout, unless zero, replaces the sender's usual one. A device that exceeds it is not taken to be down.
+	// Timeout, unless zero, shortens the sender's usual one. A device that exceeds it is not taken to be down.
 	Timeout time.Duration `json:"-"`
 
 	// ForgetLosses makes OpReset drop the records of discarded objects.

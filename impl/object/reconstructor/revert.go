@@ -159,6 +159,8 @@ func (g *reverter) revertBatch(ctx context.Context, suffixes []string, index int
 			g.forUnmounted = g.forUnmounted || index != diskfile.NoFragment && swift.Is(err, swift.NoDevice)
 			g.partitionSync.recordSyncError(ctx, d, err)
 			continue
+		case index != diskfile.NoFragment && res.Lacking() > 0: // a fragment could not be opened
+			g.unsent = true
 		}
 		succeeded++
 	}

@@ -10,6 +10,7 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/ring"
 	"apus/sim/disk"
 )
 
@@ -70,7 +71,8 @@ func TestPackedTombstonesReachPeers(t *testing.T) {
 					if c.ring = ringOf(4, primaries...); increase {
 						_, _, c.ring = stages(c.ring)
 					}
-					for i := range deletions / 2 { // it is stale for these, and empty for the rest
+					c.ring = c.ring.WithInfo(ring.Info{Version: 5}) // voters follow only a higher version
+					for i := range deletions / 2 {                  // it is stale for these, and empty for the rest
 						require.Equal(t, 201, c.nodes[3].do("PUT", deletedName(i), 1, "stale", replicated...))
 					}
 					c.nodes[3].stop()

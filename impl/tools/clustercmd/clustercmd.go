@@ -56,7 +56,7 @@ type action func(ctx context.Context, args []string) error
 func commands() []command {
 	return []command{
 		{"init", "DISK...", "Create a cluster with this machine as its first node", 1, -1, (*session).initCommand},
-		{"join", "TOKEN [DISK...]", "Add this machine to a cluster; without disks, as a proxy only. The TOKEN - is read from the input", 1, -1, (*session).joinCommand},
+		{"join", "TOKEN [DISK...]", "Add this machine to a cluster; without disks, as a proxy only. If TOKEN is -, read it from standard input", 1, -1, (*session).joinCommand},
 		{"token", "", "Print the command with which other machines join", 0, 0, (*session).tokenCommand},
 		{"status", "", "Show the machines, the capacity, the health and the change in progress", 0, 0, (*session).statusCommand},
 		{"history", "", "List the last changes, and who made them", 0, 0, (*session).historyCommand},
