@@ -100,5 +100,12 @@ func (c *call) browse(browser *http.Client, method, target, body, cookie string)
 	if err != nil {
 		return &response{header: http.Header{}}
 	}
-	return &response{Result: reference.Result{Status: resp.StatusCode, Fields: map[reference.Field]string{}}, header: resp.Header, text: string(text)}
+	result := reference.Result{Status: resp.StatusCode, Code: consoleCodes[string(text)], Fields: map[reference.Field]string{}}
+	return &response{Result: result, header: resp.Header, text: string(text)}
+}
+
+// consoleCodes has the S3 error codes on which the model depends, by their messages, which are all that the console shows.
+var consoleCodes = map[string]string{
+	"A conflicting operation is in progress against this resource. Try again.": "OperationAborted",
+	"The version is being deleted.":                                            "OperationAborted",
 }
