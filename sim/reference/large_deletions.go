@@ -38,6 +38,16 @@ func (x *execution) deleteSLO() Result {
 	return success()
 }
 
+// interruptsDeleteSLO reports whether a write can fall between the deletion of a large object's segments and that of its key.
+// Each is an operation of its own, and the last removes whatever the key has by then.
+func (x *execution) interruptsDeleteSLO() bool {
+	hadManifest := func(b *Bucket) bool { v, _ := b.Keys[x.Key].Object(); return len(v.Segments) > 0 }
+	deletes := func(o *Record) bool {
+		return o.Kind == DeleteSLO && o.Swift && o.Key == x.Key && !x.follows(o) && !o.follows(x.Record)
+	}
+	return x.state().Versioning == "" && x.overlaps(deletes) && slices.ContainsFunc(x.trail[:len(x.trail)-1], hadManifest)
+}
+
 // deleteVersionedSLO is deleteSLO in a versioned container. It is like a Swift DELETE of each segment, which
 // leaves a delete marker, and then one of the manifest or of the version that the request names.
 func (x *execution) deleteVersionedSLO(manifest Version) Result {

@@ -198,6 +198,11 @@ func (x *execution) copy() Result {
 			v.Tags = tags[x.choose(len(tags))]
 		}
 	}
+	if x.mixesWrites(x.Source) && !x.Strong && x.maybe() { // a replica has had a POST before an older PUT
+		other, ok := x.version(anyReplica, x.Source, x.VersionID)
+		x.require(ok)
+		from.Expires, from.ExpiresBy = other.Expires, other.ExpiresBy
+	}
 	uncertain := s.Versioning != "" || x.inFlux() || from.Layout != Plain
 	if (x.Swift || x.KeepMetadata) && from.Expires != 0 && from.ExpiresBy != queued && !(uncertain && x.maybe()) { // Swift copies X-Delete-At
 		v.Expires, v.ExpiresBy = from.Expires, from.ExpiresBy
@@ -303,6 +308,9 @@ func (x *execution) write(s Settings, v Version) Result {
 		b.setKey(x.Key, b.Keys[x.Key].relinked())
 		x.supersedeUploads(b)
 	})
+	if x.interruptsDeleteSLO() && x.maybe() {
+		x.update(func(b *Bucket) { b.removeNull(x.Key) })
+	}
 	return r
 }
 
