@@ -267,34 +267,54 @@ func stepRings(next *cluster.Document, rings []*ringState, o Observation, since 
 	}
 	moved, left := 0, 0
 	for _, r := range rings {
-		if next.Forced { // nothing shows that the data is in place, so no drained device leaves and no ring has converged
-			r.keepDevices()
-		}
-		c, err := Step(r.builder, r.targets)
+		now, later, err := stepRing(next, r, g)
 		if err != nil {
-			return "", fmt.Errorf("the %s ring: %w", r.Name, err)
-		} else if c.Empty() {
-			next.Builders[r.Name] = cluster.Builder{File: next.Builders[r.Name].File, Converging: next.Forced}
-			continue
-		}
-		if err := errors.Join(g.checkChange(r, c), store(next, r, true)); err != nil {
 			return "", err
 		}
-		_, later, _ := converge(r) // only an estimate; the step that fails reports it
-		moved, left, next.RingsVersion = moved+c.Moved, left+later, next.Version
+		moved, left = moved+now, left+later
 	}
-	forced := next.Forced
-	if next.Forced = false; next.RingsVersion != next.Version && forced {
-		return "find no step to force", nil
-	} else if next.RingsVersion != next.Version {
-		next.Progress = cluster.Progress{}
-		return "finish the rebalance", nil
+	return recordStep(next, moved, left, o.Now), nil
+}
+
+// stepRing takes the next step of one ring, if it has one. It returns how many replicas move in this step, and in the later ones.
+func stepRing(next *cluster.Document, r *ringState, g gate) (moved, left int, err error) {
+	// A forced step has no evidence that the data is in place. So no drained device leaves, and no ring counts as converged.
+	if next.Forced {
+		r.keepDevices()
 	}
-	if next.Progress.Begun.IsZero() {
-		next.Progress.Begun = o.Now.UTC()
+	change, err := Step(r.builder, r.targets)
+	if err != nil {
+		return 0, 0, fmt.Errorf("the %s ring: %w", r.Name, err)
 	}
-	next.Progress.Reassigned, next.Progress.Left = next.Progress.Reassigned+moved, left
-	return fmt.Sprintf("change the rings, and reassign %d replicas of partitions", moved), nil
+	if change.Empty() {
+		next.Builders[r.Name] = cluster.Builder{File: next.Builders[r.Name].File, Converging: next.Forced}
+		return 0, 0, nil
+	}
+	if err := errors.Join(g.checkChange(r, change), store(next, r, true)); err != nil {
+		return 0, 0, err
+	}
+	next.RingsVersion = next.Version
+	_, left, _ = converge(r) // only an estimate; the step that fails reports it
+	return change.Moved, left, nil
+}
+
+// recordStep updates the progress of the rebalance after all rings have had their step, and describes the step for the history.
+func recordStep(next *cluster.Document, moved, left int, now time.Time) (what string) {
+	ringsChanged, forced := next.RingsVersion == next.Version, next.Forced
+	next.Forced = false // it applies to one step
+	switch {
+	case ringsChanged:
+		if next.Progress.Begun.IsZero() {
+			next.Progress.Begun = now.UTC()
+		}
+		next.Progress.Reassigned += moved
+		next.Progress.Left = left
+		return fmt.Sprintf("change the rings, and reassign %d replicas of partitions", moved)
+	case forced:
+		return "find no step to force"
+	}
+	next.Progress = cluster.Progress{}
+	return "finish the rebalance"
 }
 
 // keepDevices makes the devices that are leaving the ring targets without weight.

@@ -98,15 +98,18 @@ func (t timing) absent(p Periods, now time.Time) bool {
 	return len(p) == 0 || !last.IsZero() && now.Sub(last) > t.limit()
 }
 
-// withWrite adds to h that a file was written at the given time, which may be zero.
-func (t timing) withWrite(h History, at, now time.Time) History {
-	if at.IsZero() {
+// withWrite returns h with the evidence of a file's modification time, which is zero if no file was found.
+//
+// A write shows that the device was served. If the label knows of no service near that time, the server was one that
+// keeps no label, such as Python Swift's. It is then assumed to have reached its peers too.
+func (t timing) withWrite(h History, written, now time.Time) History {
+	if written.IsZero() {
 		return h
 	}
-	if at.Sub(h.Served.Last(now)) > t.tolerance() { // another program has served the device
-		h.Joined = h.Joined.with(at, 0)
+	if byOtherServer := written.Sub(h.Served.Last(now)) > t.tolerance(); byOtherServer {
+		h.Joined = h.Joined.with(written, 0)
 	}
-	h.Served = h.Served.with(at, t.tolerance())
+	h.Served = h.Served.with(written, t.tolerance())
 	return h
 }
 

@@ -179,19 +179,41 @@ func (r *Record) clone() *Record {
 	return &out
 }
 
-// swap replaces the record old, and updates its row.
+// swap replaces the record old, and updates its row in the listing.
+//
+// A new record gets its row first, so that a listing never lacks a record that exists. That row can lose to the one of a
+// concurrent deletion, so it is written again afterwards, with the record's own timestamp.
 func (s Store) swap(ctx context.Context, object string, old stored, next *Record) error {
-	creates := next.Exists() && !old.Exists()
+	creates, deletes := !old.Exists() && next.Exists(), old.Exists() && !next.Exists()
 	if creates && next.Kind != Key { // no action lists keys
-		at := slices.MaxFunc([]swift.Timestamp{swift.TimestampOf(s.Clock.Now()), swift.NewTimestamp(old.at.Ticks()+1, 0)}, swift.Timestamp.Compare)
-		if err := s.putRow(ctx, object, at, false); err != nil {
+		if err := s.putRow(ctx, object, s.timestampAfter(old.at), false); err != nil {
 			return err
 		}
 	}
-	req := s.request(http.MethodDelete, object)
-	if next.Kind != Key || next.Exists() || !old.Exists() { // that of a key gives no right, so its deletion needs no confirmation
-		req = s.putRequest(object, next)
+	if deletes && next.Kind == Key { // the record of a key gives no right, so no later read needs to confirm its deletion
+		_, err := s.writeIfUnchanged(ctx, s.request(http.MethodDelete, object), old)
+		return err
 	}
+	at, err := s.writeIfUnchanged(ctx, s.putRequest(object, next), old)
+	if err != nil || at.IsZero() {
+		return err
+	}
+	if creates || deletes && next.Kind != Account { // a deleted account keeps its row, because its epoch must last
+		_ = s.putRow(ctx, object, at, deletes) // the change has been committed
+	}
+	return nil
+}
+
+// timestampAfter returns the present, or the first timestamp after t if that is later.
+func (s Store) timestampAfter(t swift.Timestamp) swift.Timestamp {
+	if now := swift.TimestampOf(s.Clock.Now()); now.Ticks() > t.Ticks() {
+		return now
+	}
+	return swift.NewTimestamp(t.Ticks()+1, 0)
+}
+
+// writeIfUnchanged sends a PUT or DELETE, and returns its timestamp if the response has one. It returns errConflict unless the object is still old.
+func (s Store) writeIfUnchanged(ctx context.Context, req *web.Request, old stored) (at swift.Timestamp, err error) {
 	req.Header.Set(swift.BackendPrechecked, "true")
 	req.Header.Set(swift.BackendUseReserve, "true") // a full cluster can still revoke a key
 	if old.etag == "" {
@@ -201,20 +223,13 @@ func (s Store) swap(ctx context.Context, object string, old stored, next *Record
 	}
 	resp := s.Proxy.Serve(ctx, req)
 	switch resp.Discard(); resp.Status {
+	case http.StatusCreated, http.StatusNoContent:
+		at, _ = swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp))
+		return at, nil
 	case http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed:
-		return errConflict
-	case http.StatusNoContent:
-		return nil
-	case http.StatusCreated:
-	default:
-		return unexpected(req, resp)
+		return at, errConflict
 	}
-	// The first row can have lost to that of a concurrent deletion. A deleted account keeps its row, because its epoch must last.
-	deletes := old.Exists() && !next.Exists() && next.Kind != Account
-	if at, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp)); err == nil && (creates || deletes) {
-		_ = s.putRow(ctx, object, at, deletes) // the change has been committed
-	}
-	return nil
+	return at, unexpected(req, resp)
 }
 
 func (s Store) putRequest(object string, r *Record) *web.Request {

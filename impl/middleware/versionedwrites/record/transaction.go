@@ -280,20 +280,26 @@ func (t *Transaction) propose(ctx context.Context, effects []decision.Effect, ch
 	return t.apply(ctx, next, effects)
 }
 
-// sendLastRow must precede the end of a record. Its last effect may have been stored without its row, by servers
-// that then crashed. The row is not needed if one of the next effects replaces it.
+// sendLastRow repeats the container update of the record's last effect. The object servers may have stored that effect and
+// crashed before they sent its row, and once the record is replaced or deleted, nothing tells that the row is missing.
 func (t *Transaction) sendLastRow(ctx context.Context, next []decision.Effect) error {
 	last := t.base.last
-	replaces := func(e decision.Effect) bool {
+	writesSameRow := func(e decision.Effect) bool {
 		return e.Target == last.Target && e.HasRow() && e.Action != decision.Post
 	}
-	if t.committed || !last.HasRow() || slices.ContainsFunc(next, replaces) {
+	switch {
+	case !last.HasRow():
+		return nil
+	case t.committed: // the effect is this transaction's, which has waited for the row
+		return nil
+	case slices.ContainsFunc(next, writesSameRow):
 		return nil
 	}
-	if err := t.applier.Apply(ctx, decision.Effect{Action: decision.List, Target: last.Target, At: last.At}); !errors.Is(err, ErrVoid) {
-		return err
+	err := t.applier.Apply(ctx, decision.Effect{Action: decision.List, Target: last.Target, At: last.At})
+	if errors.Is(err, ErrVoid) { // no listing will ever take it
+		return nil
 	}
-	return nil
+	return err
 }
 
 // Retire deletes the record that the transaction has read or committed. Its effects must have been applied.
