@@ -77,7 +77,7 @@ func (c *smallCase) addOutage(from, to int, o outage) {
 		_, err := r.outages.undo(ctx, func(other outage) bool { return other.Event.Equal(o.Event) })
 		return err
 	}
-	if c.at(from, when, fmt.Sprintf("%v, until round %d", o.Event, to+1), begin) {
+	if c.schedule(from, when, fmt.Sprintf("%v, until round %d", o.Event, to+1), begin) {
 		c.events = append(c.events, caseEvent{min(to, len(c.rounds)), beforeRound, end})
 	}
 }
@@ -85,7 +85,7 @@ func (c *smallCase) addOutage(from, to int, o outage) {
 // drawPause may let minutes pass in a case, in which cached settings, reservations and the guards of locked versions expire.
 func (c *smallCase) drawPause() {
 	if i := c.laterRound(); c.rng.IntN(4) == 0 {
-		c.at(i, beforeRound, "three minutes pass", func(context.Context) error { time.Sleep(3 * time.Minute); return nil })
+		c.schedule(i, beforeRound, "three minutes pass", func(context.Context) error { time.Sleep(3 * time.Minute); return nil })
 	}
 }
 
@@ -95,10 +95,10 @@ func (c *smallCase) drawBlackouts() {
 	for _, i := range c.rng.Perm(len(c.rounds))[:1+c.rng.IntN(2)] {
 		after := time.Duration(c.rng.IntN(pick(c.rng, 4000, 20_000))) * time.Microsecond
 		if c.rng.IntN(2) == 0 {
-			c.at(i+1, beforeRound, "all nodes lose power", func(ctx context.Context) error { return c.run.idleBlackout(ctx, mode) })
+			c.schedule(i+1, beforeRound, "all nodes lose power", func(ctx context.Context) error { return c.run.idleBlackout(ctx, mode) })
 			continue
 		}
-		c.at(i+1, duringRound, fmt.Sprint("all nodes lose power after ", after), func(ctx context.Context) error {
+		c.schedule(i+1, duringRound, fmt.Sprint("all nodes lose power after ", after), func(ctx context.Context) error {
 			time.Sleep(after)
 			return c.run.blackout(ctx, mode)
 		})
@@ -119,6 +119,6 @@ func (c *smallCase) drawPasses(n int) {
 		if c.rng.IntN(2) == 0 && kind != daemon.ObjectExpirer {
 			s.turn, when = 0, inRace
 		}
-		c.at(i, when, s.String(), func(ctx context.Context) error { r.runSweep(ctx, s); return nil })
+		c.schedule(i, when, s.String(), func(ctx context.Context) error { r.runSweep(ctx, s); return nil })
 	}
 }

@@ -26,10 +26,10 @@ func (c *smallCase) drawRebalance() {
 	}
 	names = pick(c.rng, names, names, names[:1], names[1:])
 	c.repeatsWrites = true
-	c.at(at, beforeRound, fmt.Sprint("a replica of each partition moves in the rings ", names), func(context.Context) error { return c.moveReplica(names, nil) })
+	c.schedule(at, beforeRound, fmt.Sprint("a replica of each partition moves in the rings ", names), func(context.Context) error { return c.moveReplica(names, nil) })
 	from := at + c.rng.IntN(3)
 	if c.rng.IntN(3) == 0 {
-		c.at(from, beforeRound, "a pass of each replicator", func(ctx context.Context) error { c.replicate(ctx); return nil })
+		c.schedule(from, beforeRound, "a pass of each replicator", func(ctx context.Context) error { c.replicate(ctx); return nil })
 	}
 	e := r.drawEvent(c.rng, pick(c.rng, r.cluster.Nodes()...).Name, pick(c.rng, "kill", "kill", "pause", "net-refuse"))
 	c.addOutage(from, len(c.rounds), outage{Event: e, health: reference.Impaired})
@@ -49,18 +49,18 @@ func (c *smallCase) drawMistakes() {
 	forgotten := pick(c.rng, nil, []string{"proxy2"}, []string{"proxy2"}, []string{"proxy1", r.cluster.Nodes()[nodes[0]].Name})
 	for n := range pick(c.rng, 1, 1, 2, 3, 3) {
 		if at += pick(c.rng, 0, 0, 1, 3); !wipes {
-			c.at(at, beforeRound, fmt.Sprintf("a replica of each partition moves in the rings %v, which do not reach %v", names, forgotten), func(context.Context) error {
+			c.schedule(at, beforeRound, fmt.Sprintf("a replica of each partition moves in the rings %v, which do not reach %v", names, forgotten), func(context.Context) error {
 				return c.moveReplica(names, forgotten)
 			})
 		} else if n < maxWipes {
 			node := r.cluster.Nodes()[nodes[n]]
 			e := plan.Event{Kind: "disk-wipe", Target: node.Name + "/" + node.Devices[0]}
-			c.at(at, beforeRound, e.String(), func(ctx context.Context) error {
+			c.schedule(at, beforeRound, e.String(), func(ctx context.Context) error {
 				return r.outages.apply(ctx, outage{Event: e, to: -1, health: c.loseVoter()})
 			})
 		}
 		if c.rng.IntN(3) == 0 {
-			c.at(at, beforeRound, "a pass of each replicator", func(ctx context.Context) error { c.replicate(ctx); return nil })
+			c.schedule(at, beforeRound, "a pass of each replicator", func(ctx context.Context) error { c.replicate(ctx); return nil })
 		}
 	}
 }

@@ -277,18 +277,8 @@ func (r *run) drawCase(n int, name, kind string) *smallCase {
 	return c
 }
 
-// smallScript draws the rounds of a small case. At most maxFaults of its writes keep their faults.
+// smallScript draws the rounds of a small case: those that set up the bucket, and then episodes until it has enough writes.
 func (g *generator) smallScript(faults []message.Fault) (rounds []round) {
-	writes := func() (steps []*step) {
-		for _, rd := range rounds {
-			for i := range rd {
-				if !rd[i].Kind.Reads() {
-					steps = append(steps, &rd[i])
-				}
-			}
-		}
-		return steps
-	}
 	length := maxWrites
 	if !g.racing {
 		length = 4 + g.rng.IntN(7) // later writes would hide what a fault has done
@@ -298,15 +288,31 @@ func (g *generator) smallScript(faults []message.Fault) (rounds []round) {
 	} else if !g.has(bucketOperations) {
 		rounds = g.drainQueue()
 	}
-	for len(writes()) < length {
+	for len(writesIn(rounds)) < length {
 		rounds = append(rounds, g.anyEpisode(faults)...)
 	}
-	faulty := slices.DeleteFunc(writes(), func(s *step) bool { return !s.hasFault() || s.retried })
+	g.limitFaults(writesIn(rounds))
+	return rounds
+}
+
+func writesIn(rounds []round) (writes []*step) {
+	for _, rd := range rounds {
+		for i := range rd {
+			if !rd[i].Kind.Reads() {
+				writes = append(writes, &rd[i])
+			}
+		}
+	}
+	return writes
+}
+
+// limitFaults removes the faults of all but maxFaults writes, chosen at random. Writes that are retried keep theirs.
+func (g *generator) limitFaults(writes []*step) {
+	faulty := slices.DeleteFunc(writes, func(s *step) bool { return !s.hasFault() || s.retried })
 	g.rng.Shuffle(len(faulty), func(i, j int) { faulty[i], faulty[j] = faulty[j], faulty[i] })
 	for _, s := range faulty[min(len(faulty), maxFaults):] {
 		s.removeFaults()
 	}
-	return rounds
 }
 
 // anyEpisode draws the next few rounds of a small case.
@@ -329,17 +335,19 @@ func (g *generator) anyEpisode(faults []message.Fault) []round {
 	return g.episode(faults)
 }
 
-// at adds an event to a case unless shrinking has removed it, and reports whether it has added it.
-func (c *smallCase) at(round int, t timing, name string, apply func(context.Context) error) bool {
+// schedule adds an event to a case, and reports whether it will happen. It does not if shrinking has removed it.
+//
+// Its number and its round are taken in either case, so that removing one event changes neither the names nor the rounds of the others.
+func (c *smallCase) schedule(round int, when timing, name string, apply func(context.Context) error) bool {
 	c.drawn++
-	enabled := c.run.world.Part(fmt.Sprintf("event %d, round %d: %s in %s", c.drawn, round+1, name, c.Name))
-	if enabled {
-		c.events = append(c.events, caseEvent{min(round, len(c.rounds)), t, apply})
-	}
-	if t != beforeRound {
+	if when != beforeRound {
 		c.busy = append(c.busy, round)
 	}
-	return enabled
+	if !c.run.world.Part(fmt.Sprintf("event %d, round %d: %s in %s", c.drawn, round+1, name, c.Name)) {
+		return false
+	}
+	c.events = append(c.events, caseEvent{min(round, len(c.rounds)), when, apply})
+	return true
 }
 
 // playRound applies the events of the i-th round, and plays it if there is one.
