@@ -40,10 +40,16 @@ type load struct {
 	sent, failed atomic.Int64
 }
 
-// startLoad starts clients that send their requests through some machines.
-func (c *managed) startLoad(through ...*store) *load {
+// newLoad returns clients that send their requests through some machines.
+func (c *managed) newLoad(through ...*store) *load {
 	l := &load{managed: c, through: through, http: &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: c.dial}}}
 	c.t.Cleanup(l.http.CloseIdleConnections)
+	return l
+}
+
+// startLoad is like newLoad, but the clients work until verify is called.
+func (c *managed) startLoad(through ...*store) *load {
+	l := c.newLoad(through...)
 	// The clients of apus-conform do not pause, and would leave the machines no processor time.
 	command(c.t, "nsenter", "--target", c.net, "--net", "tc", "qdisc", "add", "dev", "hub", "root", "tbf", "rate", "1mbit", "burst", "16kb", "limit", "1mb")
 	args := []string{
@@ -121,17 +127,23 @@ func (l *load) requireService(lasts time.Duration) {
 		got, err := l.request(m, "GET", "/"+name, "")
 		require.NoError(l.t, err, "GET %s", name)
 		require.Equal(l.t, content(name), got)
-
-		name = fmt.Sprint("later-", len(l.acknowledged))
-		if _, err = l.request(m, "PUT", "/"+name, content(name)); err != nil {
-			_, err = l.request(m, "PUT", "/"+name, content(name))
-		}
-		require.NoError(l.t, err, "PUT %s, repeated", name)
-		l.acknowledged = append(l.acknowledged, name)
+		l.writeObject()
 	}
 }
 
-// verify ends the load. There must be no anomaly, and every acknowledged object must be readable and listed.
+// writeObject stores a new object. It may need one retry.
+func (l *load) writeObject() {
+	l.t.Helper()
+	m, name := l.through[len(l.acknowledged)%len(l.through)], fmt.Sprintf("later-%05d", len(l.acknowledged))
+	_, err := l.request(m, "PUT", "/"+name, content(name))
+	if err != nil {
+		_, err = l.request(m, "PUT", "/"+name, content(name))
+	}
+	require.NoError(l.t, err, "PUT %s, repeated", name)
+	l.acknowledged = append(l.acknowledged, name)
+}
+
+// verify ends the load. There must be no anomaly, and no object may be missing.
 func (l *load) verify() {
 	l.stopWriter()
 	command(l.t, "nsenter", "--target", l.net, "--net", "tc", "qdisc", "delete", "dev", "hub", "root")
@@ -139,7 +151,11 @@ func (l *load) verify() {
 	err := l.checker.Wait()
 	l.t.Logf("apus-conform consistency:\n%s", &l.report)
 	require.NoError(l.t, err)
+	l.readBack()
+}
 
+// readBack checks that every acknowledged object is readable and listed.
+func (l *load) readBack() {
 	require.NotEmpty(l.t, l.acknowledged)
 	listing := ""
 	for i, name := range l.acknowledged {

@@ -157,13 +157,18 @@ const machineTimeout = 100 * time.Second
 
 func eventually(t *testing.T, what string, try func() error) {
 	t.Helper()
+	within(t, machineTimeout, what, try)
+}
+
+func within(t *testing.T, limit time.Duration, what string, try func() error) {
+	t.Helper()
 	var err error
-	for end := time.Now().Add(machineTimeout); time.Now().Before(end); time.Sleep(time.Second) {
+	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(time.Second) {
 		if err = try(); err == nil {
 			return
 		}
 	}
-	t.Fatalf("%s: timed out after %s: %v", what, machineTimeout, err)
+	t.Fatalf("%s: timed out after %s: %v", what, limit, err)
 }
 
 func command(t *testing.T, args ...string) string {

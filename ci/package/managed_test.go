@@ -41,7 +41,6 @@ const (
 // managed is a managed cluster, and what its operator knows of it.
 type managed struct {
 	*site
-	dir       string
 	join      string // the command that init has printed
 	user, key string
 	commands  int
@@ -55,7 +54,7 @@ func TestManagedCluster(t *testing.T) {
 	if dir == "" {
 		t.Skip("run by make cluster-test")
 	}
-	c := &managed{site: newSite(t, dir, 5), dir: dir}
+	c := &managed{site: newSite(t, dir, 5)}
 	defer c.hold()
 	steps := []struct {
 		name string
@@ -107,7 +106,9 @@ func (m *store) sh(line string) string {
 	m.t.Helper()
 	ctx, stop := context.WithTimeout(m.t.Context(), changeTimeout+machineTimeout)
 	defer stop()
-	out, err := exec.CommandContext(ctx, "nsenter", m.enter("sh", "-c", line)...).CombinedOutput()
+	cmd := exec.CommandContext(ctx, "nsenter", m.enter("sh", "-c", line)...)
+	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"} // the test's environment describes another system
+	out, err := cmd.CombinedOutput()
 	m.t.Logf("%s# %s\n%s", m.name, line, out)
 	require.NoError(m.t, err)
 	return string(out)
@@ -261,14 +262,20 @@ func (c *managed) separateUsers() {
 	require.NoError(c.t, os.Remove(filepath.Join(m.disks, "d9")))
 }
 
-func (c *managed) speedUp() {
+func (c *managed) shortenSteps() { c.stores[0].sh("apus cluster resume --step-interval 20s") }
+
+func (c *managed) shortenIntervals() {
 	m := c.stores[1]
-	m.sh("apus cluster resume --step-interval 20s")
+	c.shortenSteps()
 	for _, server := range []string{"account", "container", "object"} {
 		m.sh(fmt.Sprintf("apus cluster set %s-server %s-replicator interval=5", server, server))
 		m.sh(fmt.Sprintf("apus cluster set %s-server %s-auditor interval=20", server, server))
 	}
 	m.settle()
+}
+
+func (c *managed) speedUp() {
+	c.shortenIntervals()
 	c.load = c.startLoad(c.stores[1], c.stores[2]) // these two stay in the cluster
 	c.load.awaitWrites(5)
 }

@@ -23,6 +23,8 @@ type site struct {
 	t      *testing.T
 	net    string // PID of the process that holds the namespace
 	stores []*store
+	// dir has the package, base the Debian system, and logs what the machines leave.
+	dir, base, logs string
 }
 
 // store is a machine with its own host name, address and disks.
@@ -39,22 +41,29 @@ func newSite(t *testing.T, dir string, machines int) *site {
 	base, logs := debian(t, dir), filepath.Join(dir, "logs")
 	require.NoError(t, os.RemoveAll(logs))
 	require.NoError(t, os.Mkdir(logs, 0o755))
-	s := &site{t: t, net: network(t)}
+	s := &site{t: t, net: network(t), dir: dir, base: base, logs: logs}
 	ip(t, s.net, "link add hub type bridge", "address add "+subnet+"1/24 dev hub", "link set hub up")
 	for i := 1; i <= machines; i++ {
 		m := &store{site: s, name: fmt.Sprint("store", i), ip: fmt.Sprint(subnet, 10+i), net: network(t), disks: t.TempDir()}
 		ip(t, s.net, "link add "+m.name+" type veth peer name eth0 netns "+m.net, "link set "+m.name+" master hub")
 		ip(t, m.net, "address add "+m.ip+"/24 dev eth0", "link set eth0 up")
-		root := overlay(t, base, filepath.Join(t.TempDir(), "changes"))
-		t.Cleanup(func() { command(t, "cp", "-r", filepath.Join(root, "var/log"), filepath.Join(logs, m.name)) })
-		copyPackage(t, dir, root)
-		m.machine = &machine{t: t, root: root}
+		m.machine = &machine{t: t}
 		m.format("d1")
 		m.format("d2")
-		m.powerOn()
+		m.installSystem()
 		s.stores = append(s.stores, m)
 	}
 	return s
+}
+
+// installSystem boots a machine from a new system disk. Its data disks stay as they are.
+func (m *store) installSystem() {
+	t := m.t
+	root := overlay(t, m.site.base, filepath.Join(t.TempDir(), "changes"))
+	t.Cleanup(func() { command(t, "cp", "-r", filepath.Join(root, "var/log"), filepath.Join(m.site.logs, m.name)) })
+	copyPackage(t, m.site.dir, root)
+	m.machine = &machine{t: t, root: root}
+	m.powerOn()
 }
 
 // ip runs commands of ip(8) in the network namespace of the process net.
