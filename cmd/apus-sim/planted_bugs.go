@@ -42,7 +42,8 @@ func plantedBugsCommand(known registry) *cobra.Command {
 		Short:   "Check that the simulator finds every planted bug",
 		Long: `Compile known bugs into the simulator and enable them one at a time. A bug is found
 when a seed violates the bug's property and the same seed does not violate it
-without the bug. The last line counts the bugs found.
+without the bug. For some bugs, a Go test runs the seeds in place of a scenario.
+The last line counts the bugs found.
 
 With --scenario, that scenario alone must find every bug. Any failure then counts
 if the same seed passes without the bug. Each seed first runs with all remaining bugs
@@ -86,11 +87,17 @@ func (l *bugSuite) list() error {
 		return err
 	}
 	for _, m := range mutants {
-		if _, err := fmt.Fprintf(l.out, "%-24s %-20s %-20s %s\n", m.Name, m.Scenario, cmp.Or(m.Property, "any"), m.Bug); err != nil {
+		if _, err := fmt.Fprintf(l.out, "%-24s %-20s %-20s %s\n", m.Name, detector(m), cmp.Or(m.Property, "any"), m.Bug); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// detector returns the name of the scenario or the test function that must find a bug.
+func detector(m mutant.Mutant) string {
+	function, _, _ := strings.Cut(m.Test, "/")
+	return cmp.Or(function, m.Scenario)
 }
 
 // bugSuite is one run of the planted-bug suite.
@@ -110,8 +117,9 @@ type bugSuite struct {
 	module       string
 	display      *progress
 	combined     *mutant.Together
-	sharedBinary string   // the binary that contains the combined bugs
-	baselines    sync.Map // by job, a function that runs it once without a planted bug
+	sharedBinary string            // the binary that contains the combined bugs
+	testBinaries map[string]string // the same for Go tests, by package
+	baselines    sync.Map          // by job, a function that runs it once without a planted bug
 }
 
 // sharedBuild is the directory in which the bugs that can share a binary are compiled. No bug
@@ -132,6 +140,7 @@ func (l *bugSuite) table() ([]mutant.Mutant, error) {
 	}
 	for i := range all {
 		all[i].Scenario, all[i].Options, all[i].Property = l.scenario, l.options, ""
+		all[i].Package, all[i].Test = "", ""
 	}
 	return all, err
 }
@@ -183,6 +192,14 @@ func (l *bugSuite) run(ctx context.Context) error {
 			return err
 		}
 		defer os.Remove(l.sharedBinary) // tens of megabytes
+	}
+	defer func() {
+		for _, binary := range l.testBinaries {
+			_ = os.Remove(binary)
+		}
+	}()
+	if err := l.buildTests(ctx, mutants); err != nil {
+		return err
 	}
 	var pooled, single []mutant.Mutant
 	for _, m := range mutants {
@@ -269,11 +286,14 @@ type bugSearch struct {
 // run runs seeds until one violates the bug's property. The same seed must not violate it
 // without the bug.
 func (h *bugSearch) run(ctx context.Context) (err error) {
+	if h.m.Test != "" {
+		return h.searchWithTest(ctx)
+	}
 	binary := h.l.sharedBinary
 	number, joined := h.l.combined.Numbers[h.m.Name]
 	if !joined {
 		h.l.display.show(h.m.Name + ": compiling")
-		binary, err = h.l.build(ctx, h.m.Name, func(dir string) (map[string]string, error) { return h.m.Write(h.l.module, dir) })
+		binary, err = h.l.build(ctx, h.m.Name, h.write)
 		if err != nil {
 			return err
 		}
@@ -307,6 +327,9 @@ func (h *bugSearch) run(ctx context.Context) (err error) {
 	}
 	return saveArtifacts(filepath.Join(h.l.dir, h.m.Name), "", h.caught)
 }
+
+// write writes the source files with only this bug.
+func (h *bugSearch) write(dir string) (map[string]string, error) { return h.m.Write(h.l.module, dir) }
 
 // shows reports whether a run violates the bug's property, or an assertion before that. Without a property, any failure counts.
 func (h *bugSearch) shows(r *engine.Result) bool {
@@ -351,11 +374,11 @@ func (h *bugSearch) printResult() {
 	took := time.Since(h.begun).Round(time.Second)
 	if h.caught != nil {
 		fmt.Fprintf(h.l.out, "found  %-24s by seed %d, %d seeds of %s, %v: %s\n",
-			h.m.Name, h.caught.Seed, h.seeds, h.m.Scenario, took, describe(h.caught, h.m.Property))
+			h.m.Name, h.caught.Seed, h.seeds, detector(h.m), took, describe(h.caught, h.m.Property))
 		return
 	}
 	fmt.Fprintf(h.l.out, "MISSED %-24s %d seeds of %s, %v, without %q: %s\n",
-		h.m.Name, h.seeds, h.m.Scenario, took, cmp.Or(h.m.Property, "a failure"), h.m.Bug)
+		h.m.Name, h.seeds, detector(h.m), took, cmp.Or(h.m.Property, "a failure"), h.m.Bug)
 	if h.otherFailure != nil {
 		fmt.Fprintf(h.l.out, "       seed %d failed for another reason: %s\n", h.otherFailure.Seed, describe(h.otherFailure, h.m.Property))
 	}
@@ -372,21 +395,27 @@ func (h *bugSearch) farm(binary string, arguments ...string) *engine.Farm {
 
 // build compiles a simulator with the replacement source files that write creates.
 func (l *bugSuite) build(ctx context.Context, name string, write func(dir string) (map[string]string, error)) (string, error) {
-	dir := filepath.Join(l.dir, name)
-	replace, err := write(filepath.Join(dir, "src"))
+	json, dir, err := l.writeOverlay(ctx, name, write)
 	if err != nil {
 		return "", err
 	}
-	json, err := overlay.WriteInstalled(ctx, filepath.Join(dir, "overlay"), replace)
-	if err != nil {
-		return "", err
-	}
-	binary, err := filepath.Abs(filepath.Join(dir, "apus-sim"))
-	if err != nil {
-		return "", err
-	}
+	binary := filepath.Join(dir, "apus-sim")
 	if out, err := overlay.Compile(ctx, json, binary, "./cmd/apus-sim").CombinedOutput(); err != nil {
 		return "", fmt.Errorf("compiling the simulator with the planted bug: %w\n%s", err, out)
 	}
 	return binary, nil
+}
+
+// writeOverlay prepares a build with the files that write creates. It returns the overlay file
+// and the absolute path of the build's directory.
+func (l *bugSuite) writeOverlay(ctx context.Context, name string, write func(dir string) (map[string]string, error)) (json, dir string, err error) {
+	if dir, err = filepath.Abs(filepath.Join(l.dir, name)); err != nil {
+		return "", "", err
+	}
+	replace, err := write(filepath.Join(dir, "src"))
+	if err != nil {
+		return "", "", err
+	}
+	json, err = overlay.WriteInstalled(ctx, filepath.Join(dir, "overlay"), replace)
+	return json, dir, err
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"apus/sim/engine"
 )
 
@@ -34,4 +36,16 @@ func TestDescribe(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A Go test that fails without a violation has not found a bug, and is no baseline either.
+func TestParseTestOutput(t *testing.T) {
+	r := parseTestOutput("--- FAIL: TestX (1s)\n    x_test.go:9: seed 3 (exact engine): no leak: after \"slo: a\": open\n        stack\n", true)
+	require.Equal(t, []engine.Violation{{Check: "no leak", Message: `after "slo: a": open`}}, r.Report.Violations)
+
+	r = parseTestOutput("panic: test timed out\n", true)
+	require.True(t, r.Failed())
+	require.Nil(t, r.Report)
+
+	require.False(t, parseTestOutput("PASS\n", false).Failed())
 }

@@ -7,8 +7,8 @@
 // Add an entry to one of the files of this package; table.go lists the groups. An entry has:
 //
 //   - a name, and a description in the words of a bug report;
-//   - the scenario and the property that must detect it. A failed assertion also counts, and in the
-//     scenario cases any violation;
+//   - the scenario or Go test, and the property that must detect it. A failed assertion also counts,
+//     and in the scenario cases any violation;
 //   - edits, each of which replaces text that occurs exactly once in a source file. The tests of
 //     this package fail if one no longer matches.
 //
@@ -33,6 +33,9 @@ type Mutant struct {
 	// Scenario is the simulation that must find the bug, when run with Options.
 	Scenario string
 	Options  map[string]string
+	// Test, if set, is the Go test or subtest that must find the bug in place of a scenario, and
+	// Package is its directory in the module. The test must call harness.RunSeeds.
+	Package, Test string
 	// Property is the name of the check that must find the bug. A run that fails only for
 	// other reasons is not a detection, unless an assertion fails. If it is empty, any failure is one.
 	Property string

@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"apus/faults/catalog"
@@ -36,7 +37,9 @@ func TestTable(t *testing.T) {
 				t.Error("duplicate name")
 			}
 			names = append(names, m.Name)
-			if scenario.Registry()[m.Scenario] == nil {
+			if m.Test != "" {
+				checkTest(t, m)
+			} else if scenario.Registry()[m.Scenario] == nil {
 				t.Errorf("no scenario %q", m.Scenario)
 			}
 			checkOptions(t, m.Options)
@@ -144,6 +147,18 @@ func load(t *testing.T, module string) map[string]listedPackage {
 			t.Fatal(err)
 		}
 		packages[p.Dir] = p
+	}
+}
+
+// checkTest checks that the test function of a bug exists.
+func checkTest(t *testing.T, m mutant.Mutant) {
+	function, _, _ := strings.Cut(m.Test, "/")
+	files, _ := filepath.Glob(filepath.Join("..", "..", m.Package, "*_test.go"))
+	if !slices.ContainsFunc(files, func(name string) bool {
+		text, err := os.ReadFile(name)
+		return err == nil && strings.Contains(string(text), "\nfunc "+function+"(")
+	}) {
+		t.Errorf("%s has no test %s", m.Package, function)
 	}
 }
 
