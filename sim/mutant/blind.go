@@ -30,7 +30,7 @@ func blindBugs() []Mutant {
 				"\tif err != nil {\n\t\tunlock()\n\t\tfree()\n\t\treturn nil, err\n",
 				"\treleaseSlot, err := c.s.ssyncSlots.acquire(ctx, c.dev, int(cfg.perDevice), cfg.wait-watch.Elapsed())\n" +
 					"\tif err != nil {\n\t\tunlock()\n\t\treturn nil, err\n"}),
-		foundBy("conditional-writes", "vouched-seat-forgotten", "a new disk that has caught up loses its membership when the next disk is replaced, and all conditional writes fail", "contended/stuck",
+		foundByTest(s3Tests, "TestConditionalWrites/random", "vouched-seat-forgotten", "a new disk that has caught up loses its membership when the next disk is replaced, and all conditional writes fail", "contended/stuck",
 			Edit{"impl/lib/caspaxos/votes.go", "\t\tif a, ok := v.Responses[id]; ok && a.Joined && a.Config.Equal(r) {\n" +
 				"\t\t\tincarnation = a.Incarnation // it may have been caught up\n\t\t}\n",
 				""}),

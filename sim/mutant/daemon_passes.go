@@ -28,14 +28,14 @@ func daemonPassBugs() []Mutant {
 			}},
 		}, {
 			Name: "segments-orphaned", Bug: "a large object's manifest is deleted before its segments, which are orphaned if the client disconnects",
-			Scenario: "aborted-requests", Property: "features", Options: map[string]string{"match": "removed with its segments, and"},
+			Package: apiTests, Test: "TestAbortedRequests/slo faults", Property: "features",
 			Edits: []Edit{
 				{"impl/middleware/slo/delete.go", "	for i := range list {\n		if list[i].data == nil {\n", "\td.queue = append(d.queue, manifest)\n\tfor i := range list {\n\t\tif list[i].data == nil {\n"},
 				{"impl/middleware/slo/delete.go", "\t}\n\td.queue = append(d.queue, manifest)\n}", "	}\n}"},
 			},
 		}, {
 			Name: "size-before-unknown", Bug: "a database appears to have no pages while another process writes to it",
-			Scenario: "shared-databases", Property: "beside/status",
+			Package: nodeTests, Test: "TestSharedDatabases", Property: "beside/status",
 			Edits: []Edit{{"impl/db/sqlitevfs/journal.go", "	j.size = number(sizeFrom) * j.pageSize\n", ""}},
 		},
 	}

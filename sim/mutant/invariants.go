@@ -14,7 +14,7 @@ func invariantBugs() []Mutant {
 			Edit{"impl/object/auditor/darkdata.go", "		if !a.ok || a.policy != strconv", "		if !a.ok {\n			continue // the others know as much\n		}\n		if a.policy != strconv"})),
 		short(foundBy("majority-down", "reconciler-judges-by-a-minority", "the reconciler moves an object out of its policy based on one container server that has a stale policy", "copies/removed",
 			Edit{"impl/db/misplaced/policy.go", "	if len(all) < swift.Majority(replicas) {\n", "	if len(all) == 0 {\n"})),
-		foundBy("shared-databases", "partition-lock-kept-after-timeout", "a partition stays locked after a timeout waiting for another process's lock", "beside/stuck",
+		foundByTest(nodeTests, "TestSharedDatabases", "partition-lock-kept-after-timeout", "a partition stays locked after a timeout waiting for another process's lock", "beside/stuck",
 			Edit{
 				"impl/storage/diskfile/invalid.go",
 				"	if err != nil {\n		release()\n		return nil, err\n",

@@ -21,7 +21,7 @@ func partitionPowerBugs() []Mutant {
 				{"impl/object/repair/increase.go", "return j.Device.OwnSuffixes(j.Policy, j.Part, j.Ring.PartPower())", "return j.Device.Suffixes(j.Policy, j.Part)"}},
 		}, {
 			Name: "old-ring-votes-on-old-partition", Bug: "a node reports only the old partition to a proxy with the prepared ring, which so misses the conditional writes of the increased ring",
-			Scenario: "conditional-writes", Options: on, Property: "contended/order",
+			Package: s3Tests, Test: "TestConditionalWrites/relink", Property: "contended/order",
 			Edits: []Edit{{"impl/storage/diskfile/two_partitions.go", "range []int{o.NextPartPower, o.NextPartPower - 1} {", "range []int{o.NextPartPower - 1} {"}},
 		},
 	}

@@ -1,5 +1,8 @@
 package mutant
 
+// Packages whose tests must find planted bugs.
+const apiTests, nodeTests, s3Tests = "sim/scenario/api", "sim/scenario/node", "sim/scenario/s3"
+
 // Table returns all planted bugs.
 func Table() []Mutant {
 	var all []Mutant
@@ -294,3 +297,8 @@ at 5s for 34s partition node2 <-> node3
 at 5s for 34s partition node2 <-> node4
 at 5s for 34s partition node3 <-> node4
 `
+
+// foundByTest returns a bug that a Go test must find.
+func foundByTest(pkg, test, name, bug, property string, edits ...Edit) Mutant {
+	return Mutant{Name: name, Bug: bug, Package: pkg, Test: test, Property: property, Edits: edits}
+}

@@ -2,7 +2,7 @@ package mutant
 
 // votingBugs returns bugs that let two conflicting conditional writes succeed.
 func votingBugs() []Mutant {
-	const scenario, order = "conditional-writes", "contended/order"
+	const test, order = "TestConditionalWrites/random", "contended/order"
 	allNodesVote := []Edit{ // every node that responds has a vote, even without membership
 		{"impl/lib/caspaxos/votes.go", "func (v *Votes) NextStep() Step {\n", "func (v *Votes) NextStep() Step {\n\tif len(v.Responses) >= swift.Majority(len(v.IDs)) {\n" +
 			"\t\tr := Config{Epoch: firstEpoch}\n\t\tfor _, id := range v.IDs {\n" +
@@ -13,10 +13,10 @@ func votingBugs() []Mutant {
 	return []Mutant{
 		{
 			Name: "emptied-node-votes", Bug: "a node whose disk was replaced votes as if nothing had ever been written",
-			Scenario: scenario, Property: order, Edits: allNodesVote,
+			Package: s3Tests, Test: test, Property: order, Edits: allNodesVote,
 		}, {
 			Name: "handoffs-vote", Bug: "a handoff votes in place of a primary that is down",
-			Scenario: scenario, Property: order,
+			Package: s3Tests, Test: test, Property: order,
 			Edits: append([]Edit{{
 				"impl/proxy/fanout/conditional_vote.go",
 				"	for i, d := range c.iter.primaries {\n",
@@ -26,18 +26,18 @@ func votingBugs() []Mutant {
 			}}, allNodesVote...),
 		}, {
 			Name: "promise-not-stored", Bug: "a node does not store its promises, and accepts any conditional write that is newer than its copy",
-			Scenario: scenario, Property: order,
+			Package: s3Tests, Test: test, Property: order,
 			Edits: []Edit{
 				{"impl/lib/caspaxos/request.go", "req.Ballot, req.By, req.Acceptors); done {\n\t\t\tm.setPromise(promise)\n", "req.Ballot, req.By, req.Acceptors); done {\n"},
 				{"impl/lib/caspaxos/promise.go", "\treturn v.Ballot == ballot && v.By == by && v.Generation == s.Generation && v.Reported == now\n", "	return true\n"},
 			},
 		}, {
 			Name: "loss-forgotten", Bug: "a node that has quarantined a corrupt object votes as if it had never had it",
-			Scenario: scenario, Property: order,
+			Package: s3Tests, Test: test, Property: order,
 			Edits: []Edit{{"impl/lib/caspaxos/promise.go", "Lost: now.Time.Before(v.Lost), Seen", "Lost: false, Seen"}},
 		}, {
 			Name: "expiring-object-counts-as-absent", Bug: "an object that expires in the future counts as absent when a condition is evaluated",
-			Scenario: scenario, Property: order,
+			Package: s3Tests, Test: test, Property: order,
 			Edits: []Edit{{"impl/object/vote.go", "at == 0 || at > c.time.Ticks()/swift.TicksPerSecond; s.State.Exists {", "at == 0 || at > c.time.Ticks(); s.State.Exists {"}},
 		},
 	}

@@ -60,9 +60,9 @@ func Absence(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return Registry()["node-outages"].Run(ctx, w)
 }
 
-// Beside calls [node.ConcurrentAccess].
+// Beside runs the scenario shared-databases, which is a preset of [General].
 func Beside(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return node.ConcurrentAccess(ctx, w)
+	return Registry()["shared-databases"].Run(ctx, w)
 }
 
 // Between runs the scenario writes-during-repair, which is a preset of [General].
@@ -90,9 +90,9 @@ func Conformance(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return api.Conformance(ctx, w)
 }
 
-// Contended calls [s3.ConditionalWrites].
+// Contended runs the scenario conditional-writes, which is a preset of [General].
 func Contended(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return s3.ConditionalWrites(ctx, w)
+	return Registry()["conditional-writes"].Run(ctx, w)
 }
 
 // Copies runs the scenario divergent-replicas, which is a preset of [General].
@@ -105,10 +105,9 @@ func Costs(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	return daemons.Costs(ctx, w)
 }
 
-// Features calls [api.Features], which checks that aborted and failed requests to each proxy
-// feature leak no resources.
+// Features runs the scenario aborted-requests, which is a preset of [General].
 func Features(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return api.Features(ctx, w)
+	return Registry()["aborted-requests"].Run(ctx, w)
 }
 
 // Figures runs the scenario daemon-statistics, which is a preset of [General].

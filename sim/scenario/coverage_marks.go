@@ -44,6 +44,7 @@ func unreached() []string {
 		"account-alone", // TestOptions in package daemons hits it
 		"fragment-broken",
 		"fragment-solitary",
+		"linked-on-demand", // TestConditionalWrites in package s3 hits it
 		"made-while-leaving",
 		"mounted-under-write",
 		"reclaim-put-off",

@@ -7,7 +7,7 @@
 //
 // Many additions need only a new row in a table:
 //
-//	a proxy feature, with all kinds of aborted request   allFeatures in api/features.go
+//	a proxy feature, with all kinds of aborted request   allFeatures in api/features_test.go
 //	a request to a storage node, at every crash point    node/crash_points_script.go
 //	a race between S3 requests                           conformance/s3/race*.go
 //

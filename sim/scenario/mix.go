@@ -20,14 +20,14 @@ const Stride = 5
 // targeted is the order in which [Targeted] runs the scenarios other than [General], and the presets that hit coverage
 // marks of their own. Those that check the most in the least time come first. Those that take ten times as long as the others appear once.
 var targeted = [Round]string{
-	"random", "conformance", "s3", "conformance", "aborted-requests", "backend-api", "s3", "misplaced-objects",
+	"random", "conformance", "s3", "conformance", "aborted-downloads", "backend-api", "s3", "misplaced-objects",
 	"conformance", "node-crashes", "s3", "lost-fragments", "node-crashes", "random", "backend-api", "random",
-	"conflicting-rings", "ring-rebalance", "races", "sharded", "backend", "conditional-writes", "missed-writes", "aborted-requests",
-	"lost-fragments", "conflicting-rings", "node-crashes", "memcached", "shared-databases", "backend-api", "ring-rebalance", "conditional-writes",
+	"conflicting-rings", "ring-rebalance", "races", "sharded", "backend", "conditional-writes", "missed-writes", "random",
+	"lost-fragments", "conflicting-rings", "node-crashes", "memcached", "backend", "backend-api", "ring-rebalance", "lost-fragments",
 	"aborted-downloads", "iam", "races", "linearizability", "idle", "resource-budgets", "crash-points", "random",
 	"heal", "random", "crash-points", "managed", "container-sync", "random", "majority-down", "random",
-	"aborted-requests", "node-crashes", "misplaced-objects", "random", "conflicting-rings", "sharded", "random", "expirer-and-reaper",
-	"health-report", "random", "backend", "node-crashes", "managed", "memcached", "shared-databases", "random",
+	"aborted-downloads", "node-crashes", "misplaced-objects", "random", "conflicting-rings", "sharded", "random", "expirer-and-reaper",
+	"health-report", "random", "backend", "node-crashes", "managed", "memcached", "backend", "random",
 }
 
 // targetedScenario returns the scenario that a seed of [Targeted] runs.

@@ -74,13 +74,13 @@ func Registry() map[string]*Entry {
 		"linearizability":    {Doc: "Without faults, reads and writes of each object are linearizable. Takes seconds.", Run: harness.Register, Settle: harness.RegisterSpec().Settle, Options: inputs},
 		"heal":               {Doc: "A cluster repairs itself after losing disks, nodes and data in one zone after another. Takes minutes.", Run: harness.Heal, Settle: harness.HealSpec().Settle, Ground: harness.HealSpec().Ground, Options: inputs},
 		"aborted-downloads":  {Doc: "Aborted downloads of large objects leak no connections, files or goroutines. Takes seconds.", Run: api.AbortedDownloads, Options: parts},
-		"aborted-requests":   {Doc: "Aborted and failed requests for the proxy features that make sub-requests return the right response and leak no resources. Takes seconds.", Run: api.Features, Options: append(parts, "match")},
+		"aborted-requests":   accepting("match", preset("Requests whose sub-requests fail get a permitted response and leak nothing. \"go test ./sim/scenario/api -run TestAbortedRequests/FEATURE\" aborts each kind of request, and replaces the option match, which is ignored.", "length=small cases=requests features=swift,large,symlinks,copies,versioning,multipart")),
 		"crash-points":       {Doc: "A storage node recovers from a power cut before, and a failure of, each disk operation of a fixed script. Takes seconds.", Run: node.Boundary, Options: append(parts, "redo_log")},
-		"conditional-writes": {Doc: "Under faults, at most one of several competing conditional writes succeeds, and every precondition failure is justified. Takes seconds.", Run: s3.ConditionalWrites, Options: append(parts, harness.RelinkOption)},
+		"conditional-writes": accepting(harness.RelinkOption, preset("Under faults, conditional writes succeed only if their condition holds. \"go test ./sim/scenario/s3 -run TestConditionalWrites\" lets many compete. The option relink selects operator=relink, or if it is off operator=none.", "mode=budget features=conditions")),
 		"repair-traffic":     {Doc: "A large cluster restores a lost disk and transfers little more than the data that was on it. Takes minutes.", Run: repair.LargeCluster, Options: append(parts, "nodes", "disks", "objects")},
 		"resource-budgets":   {Doc: "Requests and daemon passes stay within their budgets of connections, requests, bytes, disk operations and log lines. Takes seconds.", Run: daemons.Costs, Options: parts},
 		"memcached":          {Doc: "Proxies share account and container information through memcached, and respond correctly while it fails. Takes seconds.", Run: api.Memcache, Options: parts},
-		"shared-databases":   {Doc: "Servers read and write databases correctly while another SQLite process writes to them, stalls or crashes. Takes seconds.", Run: node.ConcurrentAccess, Options: parts},
+		"shared-databases":   preset("Container servers and daemons keep every row. \"go test ./sim/scenario/node -run TestSharedDatabases\" adds another SQLite process that writes, stalls or crashes.", "subject=rows"),
 		"idle":               {Doc: "The daemons of an idle cluster use almost no resources. Takes seconds.", Run: daemons.Idle, Options: parts},
 
 		"backend-api": {Doc: "Each storage server returns the same status, headers and body as Python Swift for every kind of request. Takes seconds.", Run: node.Servers, Options: parts},
@@ -132,7 +132,7 @@ func Registry() map[string]*Entry {
 
 // complete adds what the entries of the registry have in common, and their aliases.
 func complete(all map[string]*Entry) map[string]*Entry {
-	for _, name := range []string{"aborted-downloads", "aborted-requests", "conformance", "s3", "races"} {
+	for _, name := range []string{"aborted-downloads", "conformance", "s3", "races"} {
 		all[name].Options = append(all[name].Options, harness.EncryptionOption)
 	}
 	all[Default].Options = append(all[Default].Options, general.CaseOption, general.CasesOption, general.DeploymentOption, general.ChangeOption)
@@ -238,6 +238,27 @@ func preset(doc, defaults string) *Entry {
 			}
 		}
 		return report, err
+	}
+	return e
+}
+
+// accepting adds to a preset an option that [General] lacks. The option relink selects the
+// operator's task, and any other is ignored.
+func accepting(option string, e *Entry) *Entry {
+	run := e.Run
+	e.Options = append(e.Options, option)
+	e.Run = func(ctx context.Context, w *engine.World) (*engine.Report, error) {
+		options := map[string]string{}
+		switch w.Options[harness.RelinkOption] {
+		case "on", "cancel":
+			options[general.OperatorOption] = "relink"
+		case "off":
+			options[general.OperatorOption] = "none"
+		}
+		maps.Copy(options, w.Options)
+		delete(options, option)
+		w.Options = options
+		return run(ctx, w)
 	}
 	return e
 }

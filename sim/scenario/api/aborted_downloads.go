@@ -14,10 +14,10 @@ import (
 
 const downloadSegmentSize = 1 << 20 // in bytes
 
-// AbortedDownloads is like [Features] for one large object of several megabytes. It also aborts
-// transfers between the proxy and the storage nodes.
+// AbortedDownloads aborts and fails downloads of a large object of several megabytes, and checks for leaks
+// after each. It also aborts transfers between the proxy and the storage nodes.
 func AbortedDownloads(ctx context.Context, w *engine.World) (*engine.Report, error) {
-	return runFeatures(ctx, w, []feature{{"downloads", (*features).downloads}}, harness.Tune)
+	return runFeature(ctx, w, feature{"downloads", (*features).downloads}, harness.Tune)
 }
 
 // EarlyEnds runs the cases of [AbortedDownloads] that need no faults against the Swift cluster at

@@ -1,3 +1,3 @@
 // Package api holds the scenarios that test the Swift API through the proxy:
-// conformance, aborted requests and caching.
+// conformance, aborted downloads and caching. TestAbortedRequests aborts requests for all other features.
 package api

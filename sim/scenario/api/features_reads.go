@@ -170,20 +170,3 @@ func (f *features) expectTruncated(ctx context.Context, path string, limit int) 
 	}
 	return nil
 }
-
-// segmentSize returns a random size for a segment.
-func (f *features) segmentSize() int { return minSegmentSize + f.Rand.IntN(50_000) }
-
-// uniquePath returns an object path that no other case uses.
-func (f *features) uniquePath(container string) string {
-	f.names++
-	return fmt.Sprintf("/%s/fresh%d", container, f.names)
-}
-
-// statusCase returns a case that sends one request and checks its status.
-func (f *features) statusCase(name string, status int, method, path, body string, h harness.Header) featureCase {
-	return featureCase{name: name, run: func(ctx context.Context) error {
-		_, err := f.Expect(ctx, status, method, path, body, h)
-		return err
-	}}
-}

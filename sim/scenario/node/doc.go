@@ -1,3 +1,3 @@
-// Package node holds the scenarios that test a single storage node: crash
-// recovery, the backend API and concurrent database access by another process.
+// Package node holds the scenarios that test a single storage node: crash recovery and the
+// backend API. TestSharedDatabases lets another process write to the node's databases.
 package node

@@ -1,2 +1,3 @@
-// Package s3 holds the scenarios that test the S3 API: conformance, races and conditional writes.
+// Package s3 holds the scenarios that test the S3 API: conformance and races. TestConditionalWrites
+// lets conditional writes compete under faults.
 package s3

@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"apus/sim/scenario/harness"
@@ -34,17 +32,6 @@ func (f *features) plain(ctx context.Context) ([]featureCase, error) {
 
 const wrongEtag = "0123456789abcdef0123456789abcdef"
 
-// putContainer creates a container and uploads objects to it.
-func (f *features) putContainer(ctx context.Context, container string, h harness.Header, objects map[string]string) error {
-	_, err := f.Expect(ctx, 201, "PUT", container, "", h)
-	errs := []error{err}
-	for _, path := range slices.Sorted(maps.Keys(objects)) {
-		_, err := f.Expect(ctx, 201, "PUT", path, objects[path], nil)
-		errs = append(errs, err)
-	}
-	return errors.Join(errs...)
-}
-
 // expectAbsent checks that the object does not exist.
 func (f *features) expectAbsent(ctx context.Context, path string) error {
 	_, err := f.Expect(ctx, 404, "GET", path, "", nil)
@@ -54,44 +41,6 @@ func (f *features) expectAbsent(ctx context.Context, path string) error {
 // expectContent checks the content of an object.
 func (f *features) expectContent(ctx context.Context, path, content string) error {
 	return f.expectBody(ctx, harness.Resource{Path: path, Client: f.Client}, nil, 200, content)
-}
-
-// manifestEntry is one segment in an SLO manifest.
-type manifestEntry map[string]any
-
-// putSegments uploads objects under a prefix and returns their manifest entries and
-// concatenated content.
-func (f *features) putSegments(ctx context.Context, prefix string, sizes ...int) ([]manifestEntry, string, error) {
-	var rows []manifestEntry
-	content := ""
-	for i, size := range sizes {
-		path, text := fmt.Sprintf("%s%d", prefix, i), f.RandomText(size)
-		if _, err := f.Expect(ctx, 201, "PUT", path, text, nil); err != nil {
-			return nil, "", err
-		}
-		rows = append(rows, manifestEntry{"path": path, "etag": harness.ETagOf(text), "size_bytes": size})
-		content += text
-	}
-	return rows, content, nil
-}
-
-// putManifest uploads the manifest of a static large object.
-func (f *features) putManifest(ctx context.Context, path string, rows []manifestEntry) error {
-	text, err := json.Marshal(rows)
-	if err == nil {
-		_, err = f.Expect(ctx, 201, "PUT", path+"?multipart-manifest=put", string(text), nil)
-	}
-	return err
-}
-
-// putSLO uploads segments and a manifest under unique names.
-func (f *features) putSLO(ctx context.Context, container string, sizes ...int) (harness.Resource, error) {
-	path := f.uniquePath(container)
-	rows, content, err := f.putSegments(ctx, path+"seg", sizes...)
-	if err == nil {
-		err = f.putManifest(ctx, path, rows)
-	}
-	return harness.Resource{Description: "a large object", Path: path, Content: content}, err
 }
 
 // slo returns the cases for valid static large objects.

@@ -23,7 +23,7 @@ import (
 	"apus/sim/scenario/harness"
 )
 
-// frontend receives the requests of the clients in ConditionalWrites. It is either a proxy or only
+// frontend receives the requests of the clients in TestConditionalWrites. It is either a proxy or only
 // the part of one that sends requests to object servers.
 type frontend interface {
 	send(ctx context.Context, q counterRequest) (counterResponse, error)
