@@ -57,7 +57,7 @@ func (c *Cluster) addBareNodes() {
 func (c *Cluster) newSystemDisk(m *machine) *disk.Disk {
 	name := fmt.Sprint(m.name, "/root ", c.world.Elapsed())
 	latency := disk.Latency{Sync: 2 * time.Millisecond, Tail: 20 * time.Microsecond}
-	return disk.New(name, c.world.Stream("disk "+name), disk.Config{Latency: latency, Trace: c.world.Trace})
+	return disk.New(name, c.world.Stream("disk "+name), disk.Config{Latency: latency, Trace: c.world.Trace, Written: c.cfg.Disk.Written})
 }
 
 // enabled reports whether a process starts when its machine boots.

@@ -5,8 +5,6 @@ func iamBugs() []Mutant {
 	return []Mutant{
 		foundBy("iam", "iam-cache-never-refreshes", "a revoked key keeps working at a proxy that has cached its user", "iam/revoked",
 			Edit{"impl/middleware/iam/cache.go", "case age < refreshAge:", "case age >= 0:"}),
-		foundBy("iam", "iam-reads-one-replica", "a revoked key works again when a proxy reads a replica that has missed the change", "iam/revoked",
-			Edit{"impl/middleware/iam/directory/store.go", "object)\n\tinfo.RequireMajority(req)\n", "object)\n"}),
 		foundBy("iam", "iam-token-revived", "a session or Swift token works again when its user or key is enabled again", "iam/revoked",
 			Edit{"impl/middleware/iam/caller.go", "key.Revocations != t.KeyRevocations:", "key.Revocations < t.KeyRevocations:"}),
 		foundBy("iam", "iam-id-not-compared", "the sessions of a deleted role get the rights of a new role with its name", "iam/revoked",

@@ -2,7 +2,7 @@
 // scenario boots a cluster or one storage node, runs clients while it injects
 // faults, and then checks the responses, the disks and the open resources.
 //
-// The scenarios are in the subpackages api, s3, node, repair, daemons and iam,
+// The scenarios are in the subpackages api, s3, node, repair and daemons,
 // which do not import each other. Package harness holds the fixtures that they share.
 //
 // Many additions need only a new row in a table:

@@ -1,13 +1,16 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"path"
+	"slices"
 	"strings"
 
+	"apus/faults/nemesis"
 	"apus/sim/engine"
 	"apus/sim/scenario/access"
 	"apus/sim/scenario/api"
@@ -15,7 +18,6 @@ import (
 	"apus/sim/scenario/daemons"
 	"apus/sim/scenario/general"
 	"apus/sim/scenario/harness"
-	"apus/sim/scenario/iam"
 	"apus/sim/scenario/node"
 	"apus/sim/scenario/repair"
 	"apus/sim/scenario/s3"
@@ -89,7 +91,7 @@ func Registry() map[string]*Entry {
 
 		"managed": preset("A managed cluster serves its clients while the operator changes it and machines fail; its agents agree, take only safe steps and converge.", "length=small deployment=managed"),
 
-		"iam": {Doc: "Under faults, changes of users and roles are linearizable, reach every proxy, session and token in time, and expose no secret. Takes seconds.", Run: iam.Run, Options: append(parts, harness.ProfileOption)},
+		"iam": iamEntry(),
 
 		Access: {Doc: "Whatever a client with few rights sends through either API, it changes and reads only what its policies and the ACLs allow. Takes seconds.", Run: access.Run, Options: append(parts, access.CaseOption)},
 
@@ -207,6 +209,23 @@ func generalEntry() *Entry {
 			general.DeploymentOption, general.ChangeOption, backend.SubjectOption, backend.RingsOption, backend.FaultsOption,
 		},
 	}
+}
+
+// iamEntry returns the preset iam. It ignores the options that [Targeted] has for its other seeds. It also ignores a valid
+// profile, which scripts may still give, because the operator of a managed cluster draws the faults.
+func iamEntry() *Entry {
+	e := preset("While a managed cluster changes and its machines fail, changes of users and roles are linearizable, reach every proxy, session and token in time, and expose no secret. The option profile has no effect.", "length=small cases=iam")
+	run, used := e.Run, []string{engine.PartsOption, general.ChangeOption}
+	e.Options = slices.Concat(used, []string{harness.ProfileOption})
+	e.Run = func(ctx context.Context, w *engine.World) (*engine.Report, error) {
+		if _, err := nemesis.ByName(cmp.Or(w.Options[harness.ProfileOption], "swarm")); err != nil {
+			return nil, engine.Usage(err)
+		}
+		w.Options = maps.Clone(w.Options)
+		maps.DeleteFunc(w.Options, func(name, _ string) bool { return !slices.Contains(used, name) })
+		return run(ctx, w)
+	}
+	return e
 }
 
 // randomOptions returns the options of the scenarios that have a fault plan and a workload.

@@ -23,6 +23,7 @@ const (
 	nodeCases     = "nodes"    // nodes and daemons fail
 	operatorCases = "operator" // the operator changes rings or disks too quickly
 	toolCases     = "tools"    // clients act on what they read, while all machines crash or all disks fill up; see tool_cases.go
+	iamCases      = "iam"      // a managed cluster runs only the workload of package iam
 )
 
 // Size of a small case. The model can then follow nearly every write.
@@ -72,7 +73,7 @@ func (r *run) readCaseOptions() (err error) {
 	} else if len(w.Options[ModeOption]+w.Options[ConsistencyOption]) == 0 && w.Stratified("operator's cases", 10) == 0 {
 		kind = operatorCases
 	}
-	err = r.choice(CasesOption, &kind, raceCases, pairwiseCases, requestCases, nodeCases, operatorCases, toolCases)
+	err = r.choice(CasesOption, &kind, raceCases, pairwiseCases, requestCases, nodeCases, operatorCases, toolCases, iamCases)
 	if s.operator = kind == operatorCases; s.operator {
 		r.consistency = strong
 	}

@@ -36,10 +36,10 @@ func (r *run) readDeployment() error {
 		if options[DeploymentOption] == managedCluster {
 			neutral = append(neutral, FeaturesOption)
 		}
-		return slices.Contains(neutral, name) || name == CasesOption && options[name] == toolCases
+		return slices.Contains(neutral, name) || name == CasesOption && (options[name] == toolCases || r.onlyIAM())
 	})
 	switch {
-	case options[ChangeOption] != "":
+	case options[ChangeOption] != "", r.onlyIAM():
 		r.deployment = managedCluster
 	case len(forClusters) > 0:
 	case options[CaseOption]+options[CasesOption] != "" && drawn == managedCluster:
@@ -48,7 +48,11 @@ func (r *run) readDeployment() error {
 	}
 	err := errors.Join(r.choice(DeploymentOption, &r.deployment, manual, singleNode, managedCluster), r.choice(ChangeOption, new(string), managed.Changes()...))
 	if r.deployment == managedCluster { // its cases depend on the operator's pace
-		forClusters = append(forClusters, slices.DeleteFunc([]string{CaseOption, CasesOption}, func(name string) bool { return options[name] == "" })...)
+		forClusters = append(forClusters, slices.DeleteFunc([]string{CaseOption, CasesOption}, func(name string) bool {
+			return options[name] == "" || name == CasesOption && r.onlyIAM()
+		})...)
+	} else if r.onlyIAM() {
+		forClusters = []string{CasesOption}
 	} else if options[ChangeOption] != "" {
 		forClusters = []string{ChangeOption}
 	} else if r.deployment == manual {

@@ -24,7 +24,7 @@
 //   - consistency: eventual, strong, skewed (strong, with a fast clock), or mixed.
 //   - policy, code: policy=coded erasure-codes every bucket, with the code 2+2, 3+2, 2+4 or 2x2+2.
 //   - length: small (cases), full (a long run), or short (its last phase, with one bucket).
-//   - cases, in small cases: races, pairwise, requests, nodes, operator, or tools.
+//   - cases, in small cases: races, pairwise, requests, nodes, operator, tools, or iam (only that workload, on a managed cluster).
 //   - deployment, in small cases: manual (a cluster with drawn options), single-node or managed.
 //   - change, in a managed cluster: the operator's first, which is join, add-disk, set-weight, drain, remove,
 //     replace, lock-out, recover, restore, add-policy or set.

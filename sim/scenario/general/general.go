@@ -19,6 +19,7 @@ import (
 	"apus/sim/reference"
 	"apus/sim/scenario/backend"
 	"apus/sim/scenario/harness"
+	"apus/sim/scenario/iam"
 	"apus/sim/scenario/managed"
 	"apus/sim/trace"
 )
@@ -88,6 +89,7 @@ type run struct {
 	shortPostQuorum bool // the proxies have harness.ShortPostQuorumTimeout
 
 	operator  *managed.Operator // nil unless the deployment is managed
+	iam       *iam.Workload     // nil unless it runs on that cluster
 	turn      chan struct{}     // is full while the clients of a managed cluster use their buckets
 	forgotten atomic.Bool       // the operator has given up data
 	nextCase  time.Duration
@@ -178,6 +180,9 @@ func (r *run) stop(ctx context.Context) {
 		time.Sleep(harness.LeakTimeout)
 		synctest.Wait()
 		r.report.Violations = harness.FindLeaks(r.cluster, r.bodies, r.baseline)
+	}
+	if r.iam != nil {
+		r.finishIAM()
 	}
 }
 

@@ -44,13 +44,18 @@ func (r *run) managedConfig() cluster.Config {
 	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: true, PoliciesInSwift: true}
 	r.operator = managed.New(r.world, observer{r}, r.world.Options[ChangeOption])
 	r.turn = make(chan struct{}, 1)
-	return cluster.Config{
+	cfg := cluster.Config{
 		Nodes: managed.Machines, Managed: r.operator.Managed(), Clients: 1, Net: simnet.Config{Buffer: netBuffer}, Group: r.scheduler.Install, Clocks: separateNodeTicks,
 		Disk: disk.Config{XattrLimit: pick(r.world.Stream("cluster"), 0, 4000)}, // XFS or ext4
 		Events: func(machine string) *event.Sink {
 			return &event.Sink{Quarantine: func(e event.Quarantine) { r.checkQuarantine(machine, e) }}
 		},
 	}
+	if r.onlyIAM() || r.world.Stream("IAM").IntN(4) == 0 && r.world.Part("IAM users and roles change") {
+		r.iam = iam.New(r.world)
+		cfg.Disk.Written, cfg.LoggedText = r.iam.Written, r.iam.Logged
+	}
+	return cfg
 }
 
 // separateNodeTicks is like separateTicks for the proxies of a managed cluster.
@@ -89,7 +94,7 @@ func (r *run) runManaged(ctx context.Context) error {
 	working, done := context.WithCancel(ctx)
 	operator.Go(func() { r.operator.Run(ctx); done() })
 	rng, n := r.world.Stream("clients"), 0
-	for working.Err() == nil && err == nil && !r.failed() {
+	for working.Err() == nil && err == nil && !r.failed() && !r.onlyIAM() {
 		r.turn <- struct{}{}
 		r.policies = r.operator.Policies()
 		switch due := r.world.Now() >= r.nextCase; {
@@ -104,7 +109,7 @@ func (r *run) runManaged(ctx context.Context) error {
 		time.Sleep(settleTime)
 	}
 	operator.Wait()
-	if awaitUsers(); err != nil {
+	if awaitUsers(); err != nil || r.onlyIAM() {
 		return err
 	}
 	r.readBackManaged(ctx)
@@ -114,33 +119,40 @@ func (r *run) runManaged(ctx context.Context) error {
 	return err
 }
 
-// iamTime is how long the workload of package iam lasts.
-const iamTime = 90 * time.Second
+// iamTime is how long the workload of package iam lasts beside other cases. Alone, it outlasts the operator's work by iamTail.
+const iamTime, iamTail = 90 * time.Second, 30 * time.Second
 
-// startIAM starts the workload of package iam in some runs. wait checks it once it has ended.
+// onlyIAM reports whether the workload of package iam replaces the cases.
+func (r *run) onlyIAM() bool { return r.world.Options[CasesOption] == iamCases }
+
+// startIAM starts the workload of package iam if the run has it. Call wait when the operator has finished.
 func (r *run) startIAM(ctx context.Context) (wait func(), err error) {
-	if r.world.Stream("IAM").IntN(4) > 0 || !r.world.Part("IAM users and roles change") {
+	if r.iam == nil {
 		return func() {}, nil
 	}
 	owner := &harness.Client{BaseURL: "http://" + loadBalancer + proxyPort, HTTP: r.endpoint.Client}
 	if owner, err = owner.AsUser(ctx, cluster.AuthUser, cluster.AuthKey); err != nil {
 		return nil, err
 	}
-	workload, err := iam.Prepare(ctx, r.world, iam.Site{Owner: owner, Clock: r.cluster.Host(0).Clock, Faults: r.outages.during})
-	if err != nil {
+	site := iam.Site{Owner: owner, Clock: r.cluster.Host(0).Clock, ProxyConfig: r.operator.ProxyConfig(), Faults: r.outages.during}
+	if err := r.iam.Prepare(ctx, site); err != nil {
 		return nil, err
 	}
-	var playing sync.WaitGroup
-	playing.Go(func() { workload.Play(ctx, iamTime) })
-	return func() {
-		if playing.Wait(); r.failed() || r.forgotten.Load() {
-			return
-		}
-		found := workload.Check()
-		r.report.Violations = append(r.report.Violations, found.Violations...)
-		r.report.Requests, r.report.Checks = r.report.Requests+found.Requests, r.report.Checks+found.Checks
-		maps.Copy(r.report.Artifacts, found.Artifacts)
-	}, nil
+	var clients sync.WaitGroup
+	playing, stop := context.WithCancel(ctx)
+	clients.Go(func() { r.iam.Play(ctx, playing) })
+	if r.onlyIAM() {
+		return func() { time.Sleep(iamTail); stop(); clients.Wait() }, nil
+	}
+	time.AfterFunc(iamTime, stop)
+	return clients.Wait, nil
+}
+
+func (r *run) finishIAM() {
+	found := r.iam.Finish(!r.failed() && !r.forgotten.Load())
+	r.report.Violations = append(r.report.Violations, found.Violations...)
+	r.report.Requests, r.report.Checks = r.report.Requests+found.Requests, r.report.Checks+found.Checks
+	maps.Copy(r.report.Artifacts, found.Artifacts)
 }
 
 // during reports whether a machine has failed between two times, and whether a majority has.

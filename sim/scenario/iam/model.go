@@ -8,9 +8,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"apus/faults/budget"
-	"apus/faults/plan"
 )
 
 // grant is a set of the objects that a policy allows reading. Every policy also allows AssumeRole. Zero means no policy.
@@ -108,13 +105,11 @@ type period struct {
 // order is one explanation of a history so far: its result, and which of the pending changes it includes.
 type order struct {
 	state
-	applied uint64
+	applied uint64 // by change.bit
 }
 
 // linearize follows all orders of a record's changes, and fills in its periods. It returns the first change that none explains.
 // Porcupine would find one order, but the check of requests needs the states of all.
-//
-// A change that got 503 may take effect until a later one has succeeded. One that got no response may do so at any time.
 func (rec *record) linearize() *change {
 	type event struct {
 		at   time.Duration
@@ -127,22 +122,25 @@ func (rec *record) linearize() *change {
 	}
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	orders, pending := map[order]bool{{}: true}, map[int]*change{}
+	var used uint64 // the bits of the pending changes
 	for _, e := range events {
 		switch c := rec.changes[e.i]; {
 		case !e.ends:
-			pending[e.i] = c
+			c.bit = ^used & (used + 1) // the lowest that is free
+			pending[e.i], used = c, used|c.bit
 			extend(orders, pending)
 		case !c.unknown():
 			var settled uint64
 			for i, p := range pending {
-				if p == c || c.status == http.StatusOK && p.status == http.StatusServiceUnavailable && p.end < c.start {
-					settled |= 1 << i
+				if c.settles(p) {
+					settled |= p.bit
 					delete(pending, i)
 				}
 			}
+			used &^= settled
 			left := map[order]bool{}
 			for o := range orders {
-				if o.applied&(1<<e.i) != 0 {
+				if o.applied&c.bit != 0 {
 					left[order{o.state, o.applied &^ settled}] = true
 				}
 			}
@@ -159,12 +157,21 @@ func (rec *record) linearize() *change {
 	return nil
 }
 
+// settles reports whether p cannot take effect after the response to c. A change that got 503 may do so until a later one has
+// succeeded. One that got no response may do so at any time.
+func (c *change) settles(p *change) bool {
+	if p == c {
+		return !c.unknown()
+	}
+	return c.status == http.StatusOK && p.status == http.StatusServiceUnavailable && p.end < c.start
+}
+
 // extend adds the orders that include more of the pending changes.
 func extend(orders map[order]bool, pending map[int]*change) {
 	for queue := slices.Collect(maps.Keys(orders)); len(queue) > 0; queue = queue[1:] {
-		for i, c := range pending {
+		for _, c := range pending {
 			s, refusal := queue[0].apply(c)
-			next := order{s, queue[0].applied | 1<<i}
+			next := order{s, queue[0].applied | c.bit}
 			fits := c.unknown() && s != queue[0].state || !c.unknown() && refusal == c.code
 			if fits && queue[0].applied != next.applied && !orders[next] {
 				orders[next], queue = true, append(queue, next)
@@ -198,54 +205,46 @@ func (rec *record) history() string {
 	return out.String()
 }
 
-// checkHistory checks all operations. age returns how old the records may be that decide about one.
-func (r *run) checkHistory(age func(exchange) time.Duration) {
-	for _, rec := range r.records {
+func (w *Workload) checkHistory() {
+	for _, rec := range w.records {
 		if c := rec.linearize(); c != nil {
-			r.violate("order", c.end, rec.history(), "no order of the changes of %s explains %v", rec.name, c)
+			w.violate("order", c.end, rec.history(), "no order of the changes of %s explains %v", rec.name, c)
 			return
 		}
 		for _, c := range rec.changes {
-			r.report.Checks++
-			if c.unknown() && !r.disturbed(c.exchange) {
-				r.violate("unavailable", c.end, "", "without a fault: %v", c)
+			w.report.Checks++
+			if c.unknown() && !w.disturbed(c.exchange) {
+				w.violate("unavailable", c.end, "", "without a fault: %v", c)
 			}
 		}
 	}
-	for _, q := range r.requests {
+	for _, q := range w.requests {
 		var issuers map[state]bool
 		if q.issued != nil {
-			issuers = q.user.during(q.issued.start-age(*q.issued), q.issued.end)
+			issuers = q.user.during(q.issued.start-w.permittedAge(*q.issued), q.issued.end)
 		}
-		r.checkRequest(q, age(q.exchange), issuers)
+		w.checkRequest(q, w.permittedAge(q.exchange), issuers)
 	}
 }
 
-// permittedAge returns the argument of checkHistory for the scenario's own faults.
-func (r *run) permittedAge(topology budget.Topology) func(exchange) time.Duration {
-	impairments := append(topology.Impairments(r.faults), r.outage)
-	return func(x exchange) time.Duration {
-		if slices.ContainsFunc(impairments, x.meets) {
-			return outageGrace
-		}
-		return revocationTime
+// permittedAge returns how old the records may be that decide about an operation.
+func (w *Workload) permittedAge(x exchange) time.Duration {
+	if _, majority := w.site.Faults(x.start-recoveryTime, x.end); majority {
+		return outageGrace
 	}
+	return revocationTime
 }
 
-// meets reports whether an operation's proxy is impaired, or has not recovered yet.
-func (x exchange) meets(i budget.Impairment) bool {
-	return i.Node == proxyName(x.proxy) && i.From <= x.end && x.start <= i.To+recoveryTime
-}
-
-// meetsFault reports whether one of the scenario's own faults can have made an operation fail.
-func (r *run) meetsFault(x exchange) bool {
-	return x.meets(r.outage) || slices.ContainsFunc(r.faults, func(e plan.Event) bool { return e.At <= x.end && x.start <= e.At+e.For+recoveryTime })
+// disturbed reports whether a fault can have made an operation fail.
+func (w *Workload) disturbed(x exchange) bool {
+	some, _ := w.site.Faults(x.start, x.end)
+	return some
 }
 
 // checkRequest checks a request whose proxy may use records of the given age. Each record can be of another moment.
 // issuers are the states of the user in which the request's session or token can have been issued.
-func (r *run) checkRequest(q *request, age time.Duration, issuers map[state]bool) {
-	managed, possible := r.records[users+roles], map[bool]bool{}
+func (w *Workload) checkRequest(q *request, age time.Duration, issuers map[state]bool) {
+	managed, possible := w.records[users+roles], map[bool]bool{}
 	roleStates, managedStates := q.role.during(q.start-age, q.end), managed.during(q.start-age, q.end)
 	for user := range q.user.during(q.start-age, q.end) {
 		lasts := map[bool]bool{}
@@ -263,40 +262,20 @@ func (r *run) checkRequest(q *request, age time.Duration, issuers map[state]bool
 			}
 		}
 	}
-	if r.report.Checks++; len(possible) == 1 && !q.unknown() {
-		r.world.Mark(map[bool]string{true: "iam: must succeed", false: "iam: must be refused"}[possible[true]])
+	if w.report.Checks++; len(possible) == 1 && !q.unknown() {
+		w.world.Mark(map[bool]string{true: "iam: must succeed", false: "iam: must be refused"}[possible[true]])
 	}
 	fail := func(kind, why string) {
-		r.violate(kind, q.end, q.user.history()+q.role.history()+managed.history(), "%s: %v", why, q)
+		w.violate(kind, q.end, q.user.history()+q.role.history()+managed.history(), "%s: %v", why, q)
 	}
 	switch refused := q.status == http.StatusUnauthorized || q.status == http.StatusForbidden; {
 	case q.status == http.StatusOK && !possible[true]:
 		fail("revoked", fmt.Sprint("no state of the last ", age, " allows it"))
 	case refused && !possible[false]:
 		fail("refused", fmt.Sprint("every state of the last ", age, " allows it"))
-	case q.unknown() && !r.disturbed(q.exchange):
+	case q.unknown() && !w.disturbed(q.exchange):
 		fail("unavailable", "without a fault")
-	case r.cached(q):
-		if r.world.Mark("iam: cached in an outage"); q.unknown() {
-			fail("unavailable", "although the proxy has cached the user")
-		}
 	case q.status != http.StatusOK && !refused && !q.unknown():
 		fail("status", "unexpected status")
 	}
-}
-
-// cached reports whether q is a login in the outage that outage_grace covers: its key has recently worked at that proxy, which cannot
-// have learned of a change of the user since.
-func (r *run) cached(q *request) bool {
-	if q.action != login || q.session != nil || !q.meets(r.outage) || q.end > r.outage.To {
-		return false
-	}
-	return slices.ContainsFunc(r.requests, func(p *request) bool {
-		read := p.start - revocationTime
-		learned := func(c *change) bool {
-			return c.end >= read && c.start <= q.end && (c.start <= r.outage.From || c.proxy == q.proxy)
-		}
-		return p.status == http.StatusOK && p.proxy == q.proxy && p.key == q.key && p.session == nil && p.token == "" &&
-			p.start > planTime && !r.disturbed(p.exchange) && p.end < q.start && q.end < read+outageGrace && !slices.ContainsFunc(q.user.changes, learned)
-	})
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"apus/conformance/s3"
 	"apus/conformance/target"
 	"apus/impl/client/iamapi"
+	"apus/impl/host"
 	"apus/sim/cluster"
 )
 
@@ -23,8 +25,10 @@ const (
 	users, roles = 4, 2
 	objects      = 3
 	allObjects   = grant(1<<objects - 1)
-	// maxChanges is the number of changes of one record that order.applied can hold.
-	maxChanges = 64
+	// maxUnsettled is the number of changes of one record that may yet take effect. Each doubles the orders that the check follows.
+	maxUnsettled = 12
+	// patience is how long the administrators leave a record alone for each such change beyond the first few.
+	patience   = 10 * time.Second
 	managedARN = "arn:aws:iam::test:policy/managed"
 )
 
@@ -45,6 +49,7 @@ type record struct {
 	known      state    // as far as the clients know
 	keys       []int    // that they have tried to create
 	changes    []*change
+	unsettled  []*change
 	periods    []period
 }
 
@@ -61,7 +66,6 @@ func newRecords() (all []*record) {
 
 // exchange is what a client has observed of an operation.
 type exchange struct {
-	proxy      int
 	start, end time.Duration
 	status     int // 0 if there was no response
 	code       string
@@ -70,7 +74,7 @@ type exchange struct {
 func (x exchange) unknown() bool { return x.status == 0 || x.status >= http.StatusInternalServerError }
 
 func (x exchange) String() string {
-	return fmt.Sprintf("%.3f to %.3f %s: %d %s", x.start.Seconds(), x.end.Seconds(), proxyName(x.proxy), x.status, x.code)
+	return fmt.Sprintf("%.3f to %.3f: %d %s", x.start.Seconds(), x.end.Seconds(), x.status, x.code)
 }
 
 // change is an operation of an administrator.
@@ -81,6 +85,7 @@ type change struct {
 	id, key int
 	policy  grant
 	disable bool
+	bit     uint64 // see linearize
 }
 
 func (c *change) String() string {
@@ -139,23 +144,23 @@ func drawGrant(rng *rand.Rand) grant { return 1 + grant(rng.IntN(int(allObjects)
 func recent(rng *rand.Rand, n int) int { return n - 1 - int(rng.ExpFloat64()*1.5)%n }
 
 // setUp stores the objects, and creates every record with a policy and a key.
-func (r *run) setUp(ctx context.Context) error {
-	_, err := r.clients[0].Expect(ctx, http.StatusCreated, "PUT", "/bucket", "", nil)
+func (w *Workload) setUp(ctx context.Context) error {
+	_, err := w.site.Owner.Expect(ctx, http.StatusCreated, "PUT", "/bucket", "", nil)
 	for i := 0; i < objects && err == nil; i++ {
-		_, err = r.clients[0].Expect(ctx, http.StatusCreated, "PUT", fmt.Sprint("/bucket/", i), "content", nil)
+		_, err = w.site.Owner.Expect(ctx, http.StatusCreated, "PUT", fmt.Sprint("/bucket/", i), "content", nil)
 	}
-	rng, id := r.world.Stream("setup"), 0
-	for _, rec := range r.records {
+	rng, id := w.world.Stream("setup"), 0
+	for _, rec := range w.records {
 		for _, action := range map[string][]string{"User": {create, putInline, createKey}, "Role": {create, putInline}, "Policy": {create}}[rec.kind] {
 			id++
-			r.send(ctx, drawChange(rng, rec, action, id))
+			w.send(ctx, drawChange(rng, rec, action, id))
 		}
 	}
 	return err
 }
 
 func drawChange(rng *rand.Rand, rec *record, action string, id int) *change {
-	c := &change{exchange: exchange{proxy: rng.IntN(proxies)}, record: rec, action: action, id: id}
+	c := &change{record: rec, action: action, id: id}
 	if action == putInline || rec.kind == "Policy" {
 		c.policy = drawGrant(rng)
 	}
@@ -187,34 +192,43 @@ func (rec *record) drawKey(rng *rand.Rand) int {
 	return cmp.Or(held, rec.keys[recent(rng, len(rec.keys))])
 }
 
+// admits reports whether a record can take another change. Changes slow down while they fail, so that a long outage leaves room for one
+// that settles the others.
+func (rec *record) admits(now time.Duration) bool {
+	const few = 4
+	n := len(rec.unsettled)
+	return n < few || n < maxUnsettled && now-rec.unsettled[n-1].start >= time.Duration(n-few+1)*patience
+}
+
 // administer sends changes, some of which race for one record.
-func (r *run) administer(ctx context.Context) {
+func (w *Workload) administer(ctx, playing context.Context) {
 	var sent sync.WaitGroup
 	defer sent.Wait()
-	rec := r.records[0]
-	for id := 100; r.world.Now() < r.end; id++ {
-		rng := r.world.Stream(fmt.Sprint("change ", id))
+	rec := w.records[0]
+	for id := 100; playing.Err() == nil; id++ {
+		rng := w.world.Stream(fmt.Sprint("change ", id))
 		if rng.IntN(4) > 0 {
 			time.Sleep(time.Duration(rng.ExpFloat64() * float64(1000*time.Millisecond)))
-			rec = r.records[rng.IntN(len(r.records))]
+			rec = w.records[rng.IntN(len(w.records))]
 		}
-		r.mu.Lock()
-		c, full := drawChange(rng, rec, rec.actions[rng.IntN(len(rec.actions))], id), len(rec.changes) > maxChanges-8
+		w.mu.Lock()
+		c := drawChange(rng, rec, rec.actions[rng.IntN(len(rec.actions))], id)
 		if action := rec.remedy(); action != "" && rng.IntN(4) > 0 {
 			c = drawChange(rng, rec, action, id)
 			c.disable = false
 		}
-		r.mu.Unlock()
-		if !full && r.world.Part(fmt.Sprint("change ", id)) {
-			sent.Go(func() { r.send(ctx, c) })
+		if rec.admits(w.world.Now()) && w.world.Part(fmt.Sprint("change ", id)) {
+			c.start, rec.unsettled = w.world.Now(), append(rec.unsettled, c)
+			sent.Go(func() { w.send(ctx, c) })
 		}
+		w.mu.Unlock()
 	}
 }
 
 // send performs a change as the account's owner.
-func (r *run) send(ctx context.Context, c *change) {
+func (w *Workload) send(ctx context.Context, c *change) {
 	rec, params := c.record, []string{c.record.kind + "Name", c.record.name, "PolicyDocument", c.policy.document()}
-	r.mu.Lock()
+	w.mu.Lock()
 	rec.changes = append(rec.changes, c)
 	switch status := map[bool]string{true: iamapi.Inactive, false: iamapi.Active}[c.disable]; c.action {
 	case create:
@@ -231,28 +245,30 @@ func (r *run) send(ctx context.Context, c *change) {
 	case createKey:
 		k := accessKey(c.id)
 		params = append(params, "AccessKeyId", k.AccessKeyID, "SecretAccessKey", k.SecretAccessKey)
-		rec.keys, r.secrets = append(rec.keys, c.id), append(r.secrets, k.SecretAccessKey)
+		rec.keys = append(rec.keys, c.id)
+		w.secrets.add(secret{text: k.SecretAccessKey})
 	case updateKey, deleteKey:
 		params = append(params, "AccessKeyId", accessKey(c.key).AccessKeyID, "Status", status)
 	}
-	r.mu.Unlock()
-	c.start = r.world.Now()
+	c.start = w.world.Now()
+	w.mu.Unlock()
 	owner := iamapi.Credentials{AccessKeyID: cluster.AuthUser, SecretAccessKey: cluster.AuthKey}
-	result := r.call(ctx, &c.exchange, owner, strings.Replace(c.action, "*", rec.kind, 1), params...)
-	r.finish(&c.exchange, c, func() {
+	result := w.call(ctx, &c.exchange, owner, strings.Replace(c.action, "*", rec.kind, 1), params...)
+	w.finish(&c.exchange, c, func() {
+		rec.unsettled = slices.DeleteFunc(rec.unsettled, func(p *change) bool { return p.end > 0 && c.settles(p) })
 		if c.status == http.StatusOK || c.code == "EntityAlreadyExists" {
 			rec.known, _ = rec.known.apply(c)
 		}
 		if result != nil && result.Role != nil {
-			r.roleIDs[result.Role.RoleID] = c.id
+			w.roleIDs[result.Role.RoleID] = c.id
 		}
 	})
 }
 
 // call sends a request to IAM or STS. It returns nil unless that succeeds.
-func (r *run) call(ctx context.Context, x *exchange, keys iamapi.Credentials, action string, params ...string) *iamapi.Result {
-	k := r.clients[x.proxy]
-	client := iamapi.Client{Endpoint: k.BaseURL, HTTP: k.HTTP, Clock: r.clocks[x.proxy], Credentials: keys}
+func (w *Workload) call(ctx context.Context, x *exchange, keys iamapi.Credentials, action string, params ...string) *iamapi.Result {
+	k := w.site.Owner
+	client := iamapi.Client{Endpoint: k.BaseURL, HTTP: k.HTTP, Clock: w.site.Clock, Credentials: keys}
 	result, err := client.Call(ctx, action, params...)
 	if e, ok := errors.AsType[*iamapi.Error](err); ok {
 		x.status, x.code = e.Status, e.Code
@@ -263,29 +279,25 @@ func (r *run) call(ctx context.Context, x *exchange, keys iamapi.Credentials, ac
 }
 
 // finish records the end of an operation, and calls learn under the lock.
-func (r *run) finish(x *exchange, op fmt.Stringer, learn func()) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	x.end = r.world.Now()
-	r.lines = append(r.lines, op.String())
-	r.report.Requests++
+func (w *Workload) finish(x *exchange, op fmt.Stringer, learn func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	x.end = w.world.Now()
+	w.lines = append(w.lines, op.String())
+	w.report.Requests++
 	learn()
 }
 
 // work sends the requests of one user. Some come together, so that one meets another's read of a record. The user sometimes rests
-// for longer than a proxy may cache, and may return late to the proxy that was cut off.
-func (r *run) work(ctx context.Context, user *record) {
+// for longer than a proxy may cache.
+func (w *Workload) work(ctx, playing context.Context, user *record) {
 	var sent sync.WaitGroup
 	defer sent.Wait()
 	var derived []credential
-	rng := r.world.Stream(user.name)
-	late := rng.IntN(4) > 0
-	for r.world.Now() < r.end {
-		r.mu.Lock()
-		q := request{exchange: exchange{proxy: rng.IntN(proxies)}, object: rng.IntN(objects)}
-		if since := r.world.Now() - r.outage.To; late && since > 0 && since <= recoveryTime && proxyName(q.proxy) == r.outage.Node {
-			q.proxy = (q.proxy + 1) % proxies
-		}
+	rng := w.world.Stream(user.name)
+	for playing.Err() == nil {
+		w.mu.Lock()
+		q := request{object: rng.IntN(objects)}
 		q.credential = credential{user: user, key: user.drawKey(rng)}
 		q.action = []string{getObject, getObject, login, login, assumeRole, getSessionToken}[rng.IntN(6)]
 		if n := len(derived); n > 0 && rng.IntN(2) == 0 {
@@ -294,47 +306,48 @@ func (r *run) work(ctx context.Context, user *record) {
 				q.action = login
 			}
 		} else if q.action == assumeRole {
-			q.role = r.records[users+rng.IntN(roles)]
+			q.role = w.records[users+rng.IntN(roles)]
 		}
-		r.mu.Unlock()
+		w.mu.Unlock()
 		limit := drawGrant(rng) * grant(rng.IntN(2))
 		for range []int{1, 1, 1, 3}[rng.IntN(4)] {
-			sent.Go(func() { r.ask(ctx, q, limit, &derived) })
+			sent.Go(func() { w.ask(ctx, q, limit, &derived) })
 		}
 		pause := 600 * time.Millisecond
 		if rng.IntN(50) == 0 {
 			pause = 15 * time.Second
 		}
-		time.Sleep(min(time.Duration(rng.ExpFloat64()*float64(pause)), r.end-r.world.Now()))
+		_ = host.Sleep(playing, time.Duration(rng.ExpFloat64()*float64(pause))) // the loop notices the end
 	}
 }
 
 // ask performs a request, and adds the session or token that it obtains to derived. A new session gets the policy limit.
-func (r *run) ask(ctx context.Context, q request, limit grant, derived *[]credential) {
+func (w *Workload) ask(ctx context.Context, q request, limit grant, derived *[]credential) {
 	keys, next := accessKey(q.key), q.credential
 	if q.session != nil {
 		keys = *q.session
 	}
 	next.issued = cmp.Or(next.issued, &q.exchange)
 	var result *iamapi.Result
-	switch q.start = r.world.Now(); q.action {
+	switch q.start = w.world.Now(); q.action {
 	case assumeRole:
-		result = r.call(ctx, &q.exchange, keys, q.action, "Policy", limit.document(), "RoleArn", "arn:aws:iam::test:role/"+q.role.name)
+		result = w.call(ctx, &q.exchange, keys, q.action, "Policy", limit.document(), "RoleArn", "arn:aws:iam::test:role/"+q.role.name)
 	case getSessionToken:
-		result = r.call(ctx, &q.exchange, keys, q.action, "Policy", limit.document())
+		result = w.call(ctx, &q.exchange, keys, q.action, "Policy", limit.document())
 	default:
-		next.token = r.get(ctx, &q, keys)
+		next.token = w.get(ctx, &q, keys)
 	}
-	r.finish(&q.exchange, &q, func() {
-		r.requests = append(r.requests, &q)
+	w.finish(&q.exchange, &q, func() {
+		w.requests = append(w.requests, &q)
 		if result != nil {
 			next.session, next.limit = result.Credentials, limit
-			r.secrets = append(r.secrets, next.session.SecretAccessKey, next.session.SessionToken)
+			w.secrets.add(secret{text: next.session.SecretAccessKey})
+			w.secrets.add(secret{text: next.session.SessionToken})
 			if role := result.AssumedRoleUser; role != nil {
-				next.roleID = r.roleIDs[strings.Split(role.AssumedRoleID, ":")[0]]
+				next.roleID = w.roleIDs[strings.Split(role.AssumedRoleID, ":")[0]]
 			}
 		} else if next.token != "" {
-			r.secrets = append(r.secrets, next.token)
+			w.secrets.add(secret{text: next.token})
 		} else {
 			return
 		}
@@ -345,8 +358,8 @@ func (r *run) ask(ctx context.Context, q request, limit grant, derived *[]creden
 }
 
 // get reads an object with either API, or logs in and returns the token.
-func (r *run) get(ctx context.Context, q *request, keys iamapi.Credentials) (token string) {
-	k, path, h := r.clients[q.proxy], fmt.Sprint("/bucket/", q.object), http.Header{}
+func (w *Workload) get(ctx context.Context, q *request, keys iamapi.Credentials) (token string) {
+	k, path, h := w.site.Owner, fmt.Sprint("/bucket/", q.object), http.Header{}
 	if q.token != "" {
 		path, h["X-Auth-Token"] = k.Account+path, []string{q.token}
 	} else if keys.SessionToken != "" {
@@ -357,7 +370,7 @@ func (r *run) get(ctx context.Context, q *request, keys iamapi.Credentials) (tok
 	}
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, k.BaseURL+path, nil) // the URL is valid
 	if req.Header = h; q.action == getObject && q.token == "" {
-		s3.Sign(req, &target.User{Name: keys.AccessKeyID, Key: keys.SecretAccessKey}, r.clocks[q.proxy].Now())
+		s3.Sign(req, &target.User{Name: keys.AccessKeyID, Key: keys.SecretAccessKey}, w.site.Clock.Now())
 	}
 	resp, err := k.HTTP.Do(req)
 	if err != nil {

@@ -201,10 +201,13 @@ func (o *Operator) recoverQuorum(ctx context.Context, rng *rand.Rand) {
 	}
 }
 
+// ExportPrefix begins the name of each directory to which the operator exports the configuration.
+const ExportPrefix = "/rescue"
+
 // adopt exports the cluster's files on the survivor with the newest, erases the agents of all, and starts a new one there.
 func (o *Operator) adopt(ctx context.Context, survivors []*machine) {
 	first := slices.MaxFunc(survivors, func(a, b *machine) int { return int(o.savedVersion(a)) - int(o.savedVersion(b)) })
-	rescue := o.unique("/rescue")
+	rescue := o.unique(ExportPrefix)
 	steps := []func() (int, string){func() (int, string) { return o.noted(ctx, first, "export "+rescue) }}
 	for _, m := range survivors {
 		m.excluded = true

@@ -144,6 +144,13 @@ func (o *Operator) Policies() []layout.Policy {
 	return o.policies
 }
 
+// ProxyConfig returns the newest text of proxy-server.conf.
+func (o *Operator) ProxyConfig() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.history.latest().Files["proxy-server.conf"]
+}
+
 // play makes one change during faults, and waits until the cluster is healthy.
 func (o *Operator) play(ctx context.Context, name string, c *change) {
 	rng := o.world.Stream(name)
