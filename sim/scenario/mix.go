@@ -103,7 +103,7 @@ func rotation(choose func(seed uint64, options map[string]string) string, doc st
 		Run: func(ctx context.Context, w *engine.World) (*engine.Report, error) { return chosen(w).Run(ctx, w) },
 		Pick: func(job engine.Job) engine.Job {
 			job.Scenario = choose(job.Seed, job.Options)
-			if Registry()[job.Scenario].backend { // it refuses the options that are meant for the other seeds
+			if Registry()[job.Scenario].strict { // the other options are meant for the other seeds
 				job.Options = maps.Clone(job.Options)
 				maps.DeleteFunc(job.Options, func(name, _ string) bool { return name != engine.PartsOption })
 			}

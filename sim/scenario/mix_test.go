@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/sim/engine"
 	"apus/sim/scenario/harness"
 )
 
@@ -59,4 +60,16 @@ func TestDefaultRunsMostlyCasesAndEveryScenario(t *testing.T) {
 		delete(runs, defaultScenario(seed, nil))
 	}
 	require.Empty(t, runs)
+}
+
+func TestRotationKeepsOptionsFromPresetsThatRefuseThem(t *testing.T) {
+	for seed, name := range targeted {
+		job := Registry()[Targeted].Pick(engine.Job{Seed: uint64(seed), Options: map[string]string{harness.ProfileOption: "calm"}})
+		switch name {
+		case "managed", "iam", "backend":
+			require.Empty(t, job.Options, name)
+		case "random":
+			require.Equal(t, "calm", job.Options[harness.ProfileOption])
+		}
+	}
 }

@@ -1,7 +1,6 @@
 package scenario
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"apus/faults/nemesis"
 	"apus/sim/engine"
 	"apus/sim/scenario/access"
 	"apus/sim/scenario/api"
@@ -58,7 +56,8 @@ type Entry struct {
 	// before the run: choosing within the run consumes random numbers of the runtime, and so changes the trace.
 	Pick func(engine.Job) engine.Job
 
-	backend bool // it is a preset of the mode backend
+	// strict is set for the presets of the mode backend and of a managed cluster, which refuse most options.
+	strict bool
 }
 
 // Registry lists every scenario by name, and by its alias if it has one.
@@ -91,7 +90,7 @@ func Registry() map[string]*Entry {
 
 		"managed": preset("A managed cluster serves its clients while the operator changes it and machines fail; its agents agree, take only safe steps and converge.", "length=small deployment=managed"),
 
-		"iam": iamEntry(),
+		"iam": accepting(harness.ProfileOption, preset("While a managed cluster changes and its machines fail, changes of users and roles are linearizable, reach every proxy, session and token in time, and expose no secret. The option profile has no effect.", "length=small cases=iam")),
 
 		Access: {Doc: "Whatever a client with few rights sends through either API, it changes and reads only what its policies and the ACLs allow. Takes seconds.", Run: access.Run, Options: append(parts, access.CaseOption)},
 
@@ -211,23 +210,6 @@ func generalEntry() *Entry {
 	}
 }
 
-// iamEntry returns the preset iam. It ignores the options that [Targeted] has for its other seeds. It also ignores a valid
-// profile, which scripts may still give, because the operator of a managed cluster draws the faults.
-func iamEntry() *Entry {
-	e := preset("While a managed cluster changes and its machines fail, changes of users and roles are linearizable, reach every proxy, session and token in time, and expose no secret. The option profile has no effect.", "length=small cases=iam")
-	run, used := e.Run, []string{engine.PartsOption, general.ChangeOption}
-	e.Options = slices.Concat(used, []string{harness.ProfileOption})
-	e.Run = func(ctx context.Context, w *engine.World) (*engine.Report, error) {
-		if _, err := nemesis.ByName(cmp.Or(w.Options[harness.ProfileOption], "swarm")); err != nil {
-			return nil, engine.Usage(err)
-		}
-		w.Options = maps.Clone(w.Options)
-		maps.DeleteFunc(w.Options, func(name, _ string) bool { return !slices.Contains(used, name) })
-		return run(ctx, w)
-	}
-	return e
-}
-
 // randomOptions returns the options of the scenarios that have a fault plan and a workload.
 func randomOptions() []string {
 	return []string{
@@ -240,7 +222,7 @@ func randomOptions() []string {
 func preset(doc, defaults string) *Entry {
 	e := generalEntry()
 	e.Doc = doc + " A preset of general: " + defaults + "."
-	e.backend = defaults == "mode=backend" || strings.HasPrefix(defaults, "subject=") || strings.HasPrefix(defaults, "rings=")
+	e.strict = slices.ContainsFunc([]string{"mode=backend", "subject=", "rings=", "deployment=managed", "cases=iam"}, func(s string) bool { return strings.Contains(defaults, s) })
 	e.Run = func(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		given, options := w.Options, map[string]string{}
 		for pair := range strings.FieldsSeq(defaults) {
