@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -121,7 +122,7 @@ func (c *managed) rebuild(lost, spare *store) {
 }
 
 func (c *managed) lockOutThief() {
-	const newKey = "a-key-that-the-thief-lacks"
+	const newKey, lockOutTime = "a-key-that-the-thief-lacks", 10 * time.Second // the manual says that it "takes seconds"
 	first, stolen := c.stores[0], c.stores[3]
 	first.sh("apus user add ann --bucket " + bucket)
 	c.follow("recovery.md", "A machine was stolen", func(r *reader) {
@@ -130,6 +131,7 @@ func (c *managed) lockOutThief() {
 		r.means("OLD_SECRET", c.find(`(?m)^secrets = (\S+)`, first.sh("apus cluster config proxy-server"))[1])
 		r.steps(1, 2, 3)
 	})
+	time.Sleep(lockOutTime)
 	c.requireRefusal(stolen.certificate(), c.stores[:2])
 	stolen.powerOff()
 	c.rebuild(stolen, c.stores[4])
@@ -152,8 +154,8 @@ func (c *managed) recoverQuorum() {
 		c.add(c.stores[5])
 		c.add(c.stores[6])
 		r.steps(5)
-		r.watch(6, "does not respond")
-		r.steps(7)
+		r.repeat(6, "does not respond")
+		r.repeat(7, "refusing")
 	})
 	first.settle()
 	first.requireMachines(first, c.stores[5], c.stores[6])

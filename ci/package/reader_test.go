@@ -79,13 +79,15 @@ func (r *reader) perform(a docs.Action) (output string) {
 	return output
 }
 
-// watch repeats a command that would run until Ctrl-C, until it shows the page's output and no longer some text.
-func (r *reader) watch(step int, gone string) {
+// repeat runs the command of a step until it shows the page's output, and no longer some text.
+func (r *reader) repeat(step int, gone string) {
 	r.t.Helper()
 	a := r.take(step)[0]
+	if strings.Contains(a.Line, "--watch") { // it would run until Ctrl-C
+		a.Line = "timeout 3 " + a.Line
+	}
 	within(r.t, changeTimeout, fmt.Sprintf("%s shows %q", a.Line, a.Output), func() error {
-		output, _ := r.machineOf(a).try("sh", "-c", "timeout 3 "+a.Line) // the timeout is an error
-		if !a.Explains(output) || strings.Contains(output, gone) {
+		if output := r.machineOf(a).sh(a.Line + "; true"); !a.Explains(output) || strings.Contains(output, gone) {
 			return fmt.Errorf("it shows\n%s", output)
 		}
 		return nil
