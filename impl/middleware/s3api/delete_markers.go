@@ -42,10 +42,13 @@ func (h *versioningHandler) findDeleteMarker(key string, majority bool) (marker 
 	if err != nil || len(rows) == 0 || rows[0].Name != key {
 		return "", false, err
 	}
-	if rows[0].ContentType != archive.DeleteMarker { // the Swift API deleted it without a marker
-		return "null", true, nil
+	switch row := rows[0]; {
+	case row.ContentType == archive.DeleteMarker:
+		return versionID(row.VersionID), true, nil
+	case row.IsLatest && versionID(row.VersionID) == "null": // the row of the missing object itself, which its deletion has yet to remove
+		return "", false, nil
 	}
-	return versionID(rows[0].VersionID), true, nil
+	return "null", true, nil // the Swift API deleted it without a marker
 }
 
 // explainMissing turns a NoSuchKey error into the one for a missing version, or adds delete marker details to it.

@@ -40,6 +40,22 @@ func TestConditionsOnHiddenObjects(t *testing.T) {
 	}
 }
 
+// The listing can still have an unversioned object whose deletion is under way. That row is no sign of a delete marker.
+func TestRowOfDeletedNullVersionHidesNothing(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket/o", "text")
+	w.ok("PUT", "/bucket?versioning", keepVersions)
+	w.Fail = func(req *web.Request) int {
+		if swiftPath(req).Object != "" {
+			return 404
+		}
+		return 0
+	}
+	if got := w.s3("GET", "/bucket/o", ""); got.Status != 404 || got.Header.Get("X-Amz-Delete-Marker") != "" {
+		t.Errorf("GET: %d %v, want 404 without a marker", got.Status, got.Header)
+	}
+}
+
 // A failed read reports a delete marker only if it hit one.
 func TestReadsReportDeleteMarkers(t *testing.T) {
 	w := newWorld(t, "", "bucket", "plain")
