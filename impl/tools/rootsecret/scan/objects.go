@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path"
+	"slices"
 	"strings"
 
 	"apus/impl/host"
@@ -62,7 +63,9 @@ func isUnencrypted(md diskfile.Metadata) bool {
 
 func (w *walker) objectFile(ctx context.Context, f host.File, name diskfile.Name) error {
 	md, err := diskfile.ReadMetadata(f)
-	if err != nil {
+	if swift.KindOf(err) == swift.Corrupt && !errors.Is(err, host.ErrIO) && w.isObsolete(f.Name()) {
+		return nil // it needs no secret, and the auditor, which reads only current files, would never remove it
+	} else if err != nil {
 		return err
 	}
 	counts := secretusage.Counts{MetaFiles: 1}
@@ -113,4 +116,19 @@ func (w *walker) updateFile(ctx context.Context, f host.File) error {
 	err = w.objects.ReplaceUpdate(f, u)
 	w.replaced(it, replacement, err)
 	return err
+}
+
+// isObsolete reports whether a newer file in its directory has superseded an object file.
+func (w *walker) isObsolete(file string) bool {
+	entries, _ := w.host.FS.ReadDir(path.Dir(file)) // without them, it is not
+	var files []string
+	for _, e := range entries {
+		files = append(files, e.Name())
+	}
+	name, _ := diskfile.ParseName(path.Base(file))
+	have := diskfile.Select(files)
+	if name.EC {
+		have = diskfile.SelectFragment(files, diskfile.FragmentPrefs{})
+	}
+	return slices.Contains(have.Obsolete, name)
 }

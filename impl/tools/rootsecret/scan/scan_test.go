@@ -215,6 +215,18 @@ func TestBadCopiesAreReported(t *testing.T) {
 	}
 }
 
+// A power cut can leave a file without metadata, and an I/O error can keep the next write from removing it.
+func TestDamagedObsoleteFileIsIgnored(t *testing.T) {
+	n := newNode(t, disk.Config{}, "object")
+	n.put(onlyNew, "objects", "b", stamp+".data", "body")
+	current := strings.TrimPrefix(n.put(onlyOld, "objects", "a", stamp+".data", "body"), dev+"/")
+	n.write(strings.Replace(current, stamp, "0000000001.00000", 1), "", nil)
+	total, err := n.run(rewrapping())
+	require.NoError(t, err)
+	require.EqualValues(t, 1, total.Rewrapped)
+	require.Empty(t, total.Messages)
+}
+
 // A longer key ID can push the metadata out of the extended attributes, and a shorter one lets it back in.
 func TestMetadataOverflow(t *testing.T) {
 	long := strings.Repeat("n", 600)
