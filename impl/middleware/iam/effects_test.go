@@ -102,6 +102,22 @@ func TestSymlinkDoesNotHideTheTagsOrTheNameOfItsTarget(t *testing.T) {
 	})
 }
 
+// The tags of a key are those of its symlink's target. If the client may not read that, they are unknown.
+func TestTagsBehindAForbiddenSymlink(t *testing.T) {
+	variants(t, func(t *testing.T, owner client) {
+		owner.want(200, "PUT /other/tagged", "x", "X-Amz-Tagging", "a=b")
+		owner.byName().swift().want(201, "PUT /data/link", "", "X-Symlink-Target", "other/tagged")
+		onTag := func(effect, value string) string {
+			return `{"Effect":"` + effect + `","Action":"s3:PutObjectTagging","Resource":"*","Condition":{"StringEquals":{"s3:ExistingObjectTag/a":"` + value + `"}}}`
+		}
+		blind := statement("Deny", "s3:Get*", "other/*")
+		const upload = "POST /data/link?uploads"
+		owner.user("allowed", document(blind, onTag("Allow", "b")), "read-write").want(200, upload, "", "X-Amz-Tagging", "c=d")
+		owner.user("denied", document(blind, onTag("Deny", "x")), "read-write").want(403, upload, "", "X-Amz-Tagging", "c=d")
+		owner.user("limited", document(blind, onTag("Allow", "b"), statement("Allow", "s3:PutObject", "*"))).want(403, upload, "", "X-Amz-Tagging", "c=d")
+	})
+}
+
 func TestPartsBelongToTheirKey(t *testing.T) {
 	variants(t, func(t *testing.T, owner client) {
 		writer := owner.user("writer", string(iamapi.BucketsPolicy([]string{"data"}, false))).swift()

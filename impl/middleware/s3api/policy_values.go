@@ -149,6 +149,8 @@ func (q *conditionContext) existingTags() (tags.List, error) {
 	reader.readsTags = true
 	if head, err := reader.headVersion(target.key, withoutSegments(target.versionQuery())); err == nil {
 		stored = chunks.Join(head.Header, objectTags)
+	} else if hasErrorCode(err, s3err.AccessDenied) { // a symlink leads to an object that the client may not read
+		return nil, policy.ErrUnknown
 	} else if !hasErrorCode(err, s3err.NoSuchKey) {
 		return nil, err
 	}
