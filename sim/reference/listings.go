@@ -101,6 +101,7 @@ func (x *execution) listVersions() Result {
 			} else if !x.Strong && k.undecided(v) && x.maybe() {
 				e.Latest = !e.Latest
 			}
+			e.Latest = e.Latest || x.errsTowardsLatest(e)
 			steps[len(all)], all = v.Step, append(all, e)
 		}
 	}
@@ -109,6 +110,13 @@ func (x *execution) listVersions() Result {
 		x.learnIDs(all, steps)
 	}
 	return want
+}
+
+// errsTowardsLatest reports whether a listing has called a version the latest, and may do so because it could not read the key.
+// A strong policy responds with 503 instead.
+func (x *execution) errsTowardsLatest(e Entry) bool {
+	isLatest := func(got Entry) bool { return got.Key == e.Key && got.ID == e.ID && got.Latest }
+	return !x.Strong && x.Interrupted && x.Result.Listing != nil && slices.ContainsFunc(x.Result.Listing.Entries, isLatest)
 }
 
 // undecided reports whether a failed write keeps a listing from knowing if a version is the latest. A version above
