@@ -58,8 +58,12 @@ func (e *exchange) stamp(rec *reference.Record) int64 {
 	r.replicas.mu.Lock()
 	defer r.replicas.mu.Unlock()
 	for _, c := range r.replicas.changes[e.tag()] {
-		if c.server == daemon.ObjectServer && c.object == (swift.Path{Account: cluster.Account, Container: e.bucket.Name, Object: rec.Key}) && !c.revocable {
-			return c.at.Ticks()
+		if c.server == daemon.ObjectServer && c.object == (swift.Path{Account: cluster.Account, Container: e.bucket.Name, Object: rec.Key}) {
+			if !c.revocable {
+				return c.at.Ticks()
+			} else if rec.Kind == reference.Post { // it is atomic; a later write of its content type has the object's own timestamp
+				return 0
+			}
 		}
 	}
 	return 0
