@@ -4,7 +4,7 @@
 // rights. A members file narrows the peers to some keys, with one [Fingerprint] on each line. That is what locks out
 // a former node: it still has its certificate, and in a managed cluster even the key of the CA.
 //
-// The files are read again every few seconds. A connection ends once the key of its peer has left the members file.
+// The files are read again every few seconds, and before a key is refused. A connection ends once the key of its peer has left the members file.
 package nodetls
 
 import (
@@ -56,7 +56,14 @@ func Load(h *host.Host, cfg config.NodeTLS) (*Identity, error) {
 	}
 	own := func() *tls.Certificate { return files.Get().own }
 	admit := func(key string) error { return files.Get().admit(key) }
-	return newIdentity(h, own, admit, func(s tls.ConnectionState) error { return files.Get().verify(s, h.Clock.Now()) }), nil
+	verify := func(s tls.ConnectionState) error {
+		err := files.Get().verify(s, h.Clock.Now())
+		if errors.Is(err, ErrNotMember) { // the peer has a certificate of the CA, and may have just joined
+			return files.Reload().verify(s, h.Clock.Now())
+		}
+		return err
+	}
+	return newIdentity(h, own, admit, verify), nil
 }
 
 // Pinned returns an identity that needs no files. It accepts a peer by the Fingerprint of its key alone, whatever

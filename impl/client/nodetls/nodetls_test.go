@@ -253,6 +253,20 @@ func TestConnectionEndsWithMembership(t *testing.T) {
 	}
 }
 
+func TestNewMemberIsAcceptedAtOnce(t *testing.T) {
+	for _, end := range []string{"server", "client"} {
+		bubble(t, "at the "+end, func(t *testing.T, w *world) {
+			n := map[string]*node{"server": w.server, "client": w.client}[end]
+			n.admit(n)
+			w.serve(config.TLSRequire)
+			c := w.connect(config.TLSRequire)
+			require.Error(t, w.echo(c))
+			n.admit(w.server, w.client)
+			require.NoError(t, w.echo(c))
+		})
+	}
+}
+
 func TestRenewal(t *testing.T) {
 	bubble(t, "new CA", func(t *testing.T, w *world) {
 		w.serve(config.TLSRequire)

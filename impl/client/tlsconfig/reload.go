@@ -48,6 +48,17 @@ func (r *Reloader[T]) Get() *T {
 		return now.value
 	}
 	defer r.mu.Unlock()
+	return r.reloadLocked()
+}
+
+// Reload reads the files now, and returns the value.
+func (r *Reloader[T]) Reload() *T {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.reloadLocked()
+}
+
+func (r *Reloader[T]) reloadLocked() *T {
 	value, err := r.load()
 	if err == nil {
 		r.mu.failure = ""
