@@ -223,6 +223,24 @@ func TestWhatAStepWaitsFor(t *testing.T) {
 	}
 }
 
+func TestWhichPartitionsOccupyADevice(t *testing.T) {
+	const since = 100
+	for name, c := range map[string]struct {
+		kind  health.Kind
+		entry health.Entry
+		want  int
+	}{
+		"only leftovers":  {health.Containers, health.Entry{At: since, Fingerprint: 1}, 0},
+		"a database":      {health.Containers, health.Entry{At: since, Fingerprint: 1, Items: 1}, 1},
+		"unreadable":      {health.Containers, health.Entry{At: since, Fingerprint: 1, Unknown: []int{2}}, 1},
+		"read too early":  {health.Containers, health.Entry{At: since - 1, Fingerprint: 1}, 1},
+		"never read":      {health.Accounts, health.Entry{At: since, Fresh: true}, 1},
+		"only tombstones": {health.Objects, health.Entry{At: since, Fingerprint: 1}, 1},
+	} {
+		assert.Equal(t, c.want, occupied(c.kind, &health.Record{Entries: map[uint32]health.Entry{7: c.entry}}, since), name)
+	}
+}
+
 func TestZonesReloadInTurn(t *testing.T) {
 	w := newWorld(t, 4, 4, 1)
 	w.Nodes[3].Zone = 1

@@ -51,11 +51,23 @@ func Emptied(r health.Ring, devices []ring.Device, since health.UnixTime) error 
 	for _, d := range devices {
 		if record := r.Disks[d.ID].Compared; record == nil || record.SavedAt < since {
 			return waitf("%s/%s has not listed its %s partitions since the last step; check that its replicator runs", d.IP, d.Device, r.Name)
-		} else if len(record.Entries) > 0 {
-			return waitf("%s still holds %d %s partitions", d.IP, len(record.Entries), r.Name)
+		} else if n := occupied(r.Kind, record, since); n > 0 {
+			return waitf("%s still holds %d %s partitions", d.IP, n, r.Name)
 		}
 	}
 	return nil
+}
+
+// occupied counts the partitions of a device that may hold data. The directory of a database can outlive it by
+// an hour, so a partition in which the replicator has found no database since a time does not count.
+func occupied(kind health.Kind, record *health.Record, since health.UnixTime) (n int) {
+	for _, e := range record.Entries {
+		wasRead := !e.Fresh && e.At >= since && e.Fingerprint != 0 && len(e.Unknown) == 0
+		if kind == health.Objects || !wasRead || e.Items > 0 {
+			n++
+		}
+	}
+	return n
 }
 
 // survivorsSettled stands in for Settled in a ring with failed devices, which cannot become healthy. It returns a
