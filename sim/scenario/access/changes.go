@@ -283,9 +283,22 @@ func (e evaluator) waysToArchive(b *bucket, key string) (ways []need) {
 		ways = append(ways, onKey("DeleteObject", b.name, key))
 	}
 	const lengthDigits = 3 // an archived object is named LENGTH KEY "/" TIME
+	end := strings.LastIndex(key, "/")
+	if end <= lengthDigits {
+		return ways
+	}
+	changesOf := func(bucket, key string) []need {
+		return []need{onKey("PutObject", bucket, key), onKey("DeleteObject", bucket, key)}
+	}
+	name := key[lengthDigits:end]
 	for _, source := range inOrder(e.view.buckets) {
-		if end := strings.LastIndex(key, "/"); source.archive() == b.name && end > lengthDigits {
-			ways = append(ways, onKey("PutObject", source.name, key[lengthDigits:end]), onKey("DeleteObject", source.name, key[lengthDigits:end]))
+		if source.archive() == b.name {
+			ways = append(ways, changesOf(source.name, name)...)
+		}
+		if owner, hasKey := keyOfPart(name); source.partSettings.archive() == b.name && hasKey {
+			ways = append(ways, changesOf(source.name, owner)...)
+		} else if source.partSettings.archive() == b.name {
+			ways = append(ways, changesOf(source.name+segmentsSuffix, name)...)
 		}
 	}
 	return ways

@@ -163,9 +163,9 @@ func (b *bucket) versioning() string { return element(b.settings["?versioning"],
 func (b *bucket) hasLock() bool { return b.settings["?object-lock"] != "" }
 
 // archive returns the container into which legacy versioning moves objects, or "".
-func (b *bucket) archive() string {
-	return b.settings["X-Versions-Location"] + b.settings["X-History-Location"]
-}
+func (b *bucket) archive() string { return b.settings.archive() }
+
+func (s settings) archive() string { return s["X-Versions-Location"] + s["X-History-Location"] }
 
 var partName = regexp.MustCompile(`^(.+?)/[\w=-]{30,}(/.*)?$`)
 
