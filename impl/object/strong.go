@@ -37,7 +37,7 @@ func stateOf(f *diskfile.File, err error) (quorum.State, error) {
 	var m *diskfile.Missing
 	switch {
 	case errors.As(err, &m):
-		return quorum.State{Data: m.Timestamp, Meta: m.Timestamp, Type: m.Timestamp, Deleted: true}, nil
+		return quorum.State{Data: m.Timestamp, Meta: m.Newest(), Type: m.Timestamp, Deleted: true}, nil
 	case err != nil:
 		return quorum.State{}, err
 	}
@@ -236,7 +236,7 @@ func (c *call) sendRow(context.Context) *web.Response {
 		listed := listedType(f, timestampedType{f.Metadata[diskfile.KeyContentType], s.Type})
 		op, row = http.MethodPut, c.postRow(f, diskfile.Metadata{diskfile.KeyTimestamp: s.Meta.Internal()}, s.Type, listed)
 	}
-	if s.Meta.Before(c.time) {
+	if s.Meta.Before(c.time) || s.Deleted && s.Data.Before(c.time) {
 		return conflict(s.Meta)
 	}
 	updates := c.containerUpdates(op, row)

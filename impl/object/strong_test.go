@@ -103,7 +103,7 @@ func TestImportMergesReplicas(t *testing.T) {
 		"older data":                  {[]write{put1, post2}, []write{put3}, []write{put3}},
 		"a tombstone":                 {[]write{delete4}, []write{put1}, []write{delete4}},
 		"a tombstone of nothing":      {[]write{delete4}, nil, []write{delete4}},
-		"a tombstone below metadata":  {[]write{delete4}, []write{put1, post5}, []write{delete4}},
+		"a tombstone below metadata":  {[]write{delete4}, []write{put1, post5}, []write{put1, post5, delete4}},
 		"an older tombstone":          {[]write{delete4}, []write{put6}, []write{put6}},
 		"metadata of deleted data":    {[]write{put1, post5}, []write{delete4}, []write{delete4}},
 		"data after a tombstone":      {[]write{put6}, []write{delete4}, []write{put6}},
@@ -258,6 +258,17 @@ func TestVoteDescribesState(t *testing.T) {
 			v, _ := quorum.Parse(c.r.Header)
 			require.Equal(t, quorum.Vote{State: c.want, Config: config}, v, "status %d", c.status)
 		}
+	})
+}
+
+func TestPutFollowsPostThatDeleteHasLeft(t *testing.T) {
+	bubble(t, "", func(t *testing.T, n *node) {
+		n.makeStrong()
+		n.apply(putAt(1, "old"), postAt(5, "X-Object-Meta-Color", "red"), deleteAt(2))
+		require.Equal(t, quorum.State{Data: second(2), Meta: second(5), Type: second(2), Deleted: true}, n.readVote().State)
+		checkStatus(t, n.put(3, "new", quorum.FollowsPostsHeader, "true"), 409)
+		checkStatus(t, n.put(6, "new", quorum.FollowsPostsHeader, "true"), 201)
+		require.Empty(t, n.do("HEAD", target, "").Header.Get("X-Object-Meta-Color"))
 	})
 }
 

@@ -53,7 +53,7 @@ func (c *call) currentState() (diskfile.LocalState, error) {
 	f, err := c.obj.Open(diskfile.OpenOptions{Now: c.time, Expired: true})
 	var m *diskfile.Missing
 	if errors.As(err, &m) {
-		return diskfile.LocalState{State: caspaxos.State{Time: m.Timestamp}, Newest: m.Timestamp}, nil
+		return diskfile.LocalState{State: caspaxos.State{Time: m.Timestamp}, Newest: m.Newest()}, nil
 	}
 	if err != nil {
 		return diskfile.LocalState{}, err

@@ -30,7 +30,8 @@
 // expired.
 //
 // An object server refuses an upload that a POST has overtaken, because the new object would get
-// the POST's metadata. The client gets 503.
+// the POST's metadata. The client gets 503. For the same reason, a vote on a deleted object reports
+// the timestamp of a POST that is later than the tombstone.
 //
 // A versioned key is several registers. Package record gives its writes one commit point.
 //

@@ -119,7 +119,7 @@ func (s *strongRead) prepareRound(replies []reply) *Node {
 		return cmp.Or(a.Data.Compare(b.Data), a.CompareMetadata(b.State))
 	})
 	for _, a := range replies { // a replica with older data may have newer metadata
-		if !newest.Deleted && (a.Meta.After(newest.Meta) || a.Type.After(newest.Type)) {
+		if !newest.Deleted && !a.Deleted && (a.Meta.After(newest.Meta) || a.Type.After(newest.Type)) {
 			s.writeBack(a, []reply{newest}, 1)
 		}
 	}

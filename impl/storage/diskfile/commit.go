@@ -306,8 +306,11 @@ func (o *Object) checkMeta(files []string) error {
 	if o.CheckMeta == nil || len(files) < 2 {
 		return nil
 	}
-	meta := o.classify(files).Meta
-	if meta == nil {
+	have := o.classify(files)
+	meta := have.Meta
+	if posted := have.postedWithoutData(); !posted.IsZero() {
+		return o.CheckMeta(Metadata{KeyTimestamp: posted.Internal()})
+	} else if meta == nil {
 		return nil
 	}
 	md, err := o.MetadataOf(meta.File)

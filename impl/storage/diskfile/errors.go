@@ -15,12 +15,22 @@ type Missing struct {
 	// Timestamp of the tombstone or of the expired object; zero when nothing
 	// is known.
 	Timestamp swift.Timestamp
+	// Posted is the timestamp of metadata that is newer than the tombstone, or zero. A PUT with an earlier timestamp would get it.
+	Posted swift.Timestamp
 	// Expired is set, with Metadata, for an object that is past its
 	// X-Delete-At.
 	Expired  bool
 	Metadata Metadata
 	// Quarantined is set if the object was found to be corrupt.
 	Quarantined bool
+}
+
+// Newest returns the timestamp that a write must exceed to replace all that the device has.
+func (m *Missing) Newest() swift.Timestamp {
+	if m.Posted.After(m.Timestamp) {
+		return m.Posted
+	}
+	return m.Timestamp
 }
 
 func (m *Missing) Error() string {

@@ -22,7 +22,8 @@ type Object struct {
 	// Priority says how much of the device's reserve a write may use.
 	Priority ballast.Priority
 	// CheckMeta, if set, is called before each write, under the object's lock, with the contents of the
-	// object's .meta file if it has one. An error refuses the write, unless that is a fragment which replaces nothing.
+	// object's .meta file if it has one, or only its timestamp if the object has been deleted. An error refuses the write,
+	// unless that is a fragment which replaces nothing.
 	CheckMeta func(Metadata) error
 	// CheckQuarantine, if set, is called before the object is quarantined as corrupt. An error prevents that.
 	CheckQuarantine func() error

@@ -33,6 +33,15 @@ func (o *OnDisk) lacksContentType(at swift.Timestamp) bool {
 	return at.After(o.Data.Timestamp) && (o.ContentType == nil || at.After(o.ContentType.ContentType))
 }
 
+// postedWithoutData returns the timestamp of the newest .meta file that has no .data file, or zero. A DELETE leaves
+// one if a concurrent POST has a later timestamp.
+func (o *OnDisk) postedWithoutData() swift.Timestamp {
+	if i := slices.IndexFunc(o.Reclaimable, func(n Name) bool { return n.Ext == ExtMeta }); i >= 0 {
+		return o.Reclaimable[i].Timestamp
+	}
+	return swift.Timestamp{}
+}
+
 // Select classifies the files of a hash directory by their names.
 func Select(files []string) OnDisk {
 	if len(files) == 1 { // the common case

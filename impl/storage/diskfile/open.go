@@ -166,6 +166,7 @@ func (o *Object) tryOpen(opt OpenOptions) (*File, error) {
 		if err != nil {
 			return nil, err
 		}
+		m.Posted = have.postedWithoutData()
 		return missing(m)
 	}
 	f := &File{obj: o, name: have.Data.File, DataTimestamp: have.Data.Timestamp, Fragments: have.Fragments}
