@@ -23,7 +23,7 @@ const (
 // NewSpec returns the spec of a cluster without machines: one replicated policy, which is strong if it can be, both APIs, all daemons and mutual TLS.
 func NewSpec(partPower, replicas int, adminKey string, now time.Time) (Spec, error) {
 	ca, err := NewAuthority(now)
-	s := Spec{CA: ca, MinNodes: replicas, WeightPerGiB: 1, StepInterval: DefaultStepInterval, Files: map[string]string{
+	s := Spec{CA: ca, MinNodes: replicas, WeightPerGiB: 1, StepInterval: DefaultStepInterval, RepairAfter: DefaultRepairAfter, Files: map[string]string{
 		SwiftConf: fmt.Sprintf(swiftConf, rand.Text()), proxyConf: defaultProxy(adminKey),
 		"internal-client.conf": internalPipeline("symlink"), reconcilerConf: defaultReconciler(),
 	}}

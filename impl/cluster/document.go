@@ -54,6 +54,8 @@ type Spec struct {
 	// StepInterval is how long every node must have had the rings before they change again.
 	StepInterval time.Duration `json:"step_interval"`
 	Paused       bool          `json:"paused"`
+	// RepairAfter is the grace period of self-repair, which is off unless that is positive.
+	RepairAfter time.Duration `json:"repair_after,omitempty"`
 	// Forced lets the next step ignore the health of the data.
 	Forced bool `json:"forced"`
 	// Released means that the operator manages the files now. It is final.
@@ -80,6 +82,9 @@ type Node struct {
 	Config string `json:"config"`
 	State  State  `json:"state"`
 	Disks  []Disk `json:"disks"`
+	// Out means that self-repair has found the machine dead, so that no step waits for it. Maintenance keeps it from that.
+	Out         bool `json:"out,omitempty"`
+	Maintenance bool `json:"maintenance,omitempty"`
 }
 
 // Disk is a device of a node.
@@ -89,6 +94,8 @@ type Disk struct {
 	State State  `json:"state"`
 	// Weights has the rings that use the disk, by name.
 	Weights map[string]float64 `json:"weights"`
+	// Out is when self-repair has found the disk dead, or zero. Whatever its State, it is then taken out of the rings.
+	Out time.Time `json:"out,omitzero"`
 }
 
 // State says what is to become of a disk or a node.

@@ -173,7 +173,7 @@ func (s *Spec) Outdated() (nodes []*Node) {
 
 // runsSingletons reports whether a node runs the object-expirer and the container-reconciler, of which a cluster needs one each.
 func (s *Spec) runsSingletons(n *Node) bool {
-	i := slices.IndexFunc(s.Nodes, func(o Node) bool { return o.ID != 0 && !o.OwnConfig && o.Stores() })
+	i := slices.IndexFunc(s.Nodes, func(o Node) bool { return o.ID != 0 && !o.OwnConfig && !o.Out && o.Stores() })
 	return i >= 0 && s.Nodes[i].Name == n.Name
 }
 

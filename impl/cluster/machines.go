@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 )
 
 // This file has the edits of a spec that concern machines and disks.
@@ -191,6 +192,7 @@ func (sel Selection) Disks() (disks []*Disk) {
 }
 
 // SetState changes the state of the selection. A disk that has been marked as failed stays so, because its data is getting old.
+// Making an active disk active ends its being out.
 func (sel Selection) SetState(to State) error {
 	n := sel.Node
 	switch {
@@ -200,7 +202,9 @@ func (sel Selection) SetState(to State) error {
 		return fmt.Errorf("all of %s is %s; name the machine instead of a disk", n.Name, n.State)
 	}
 	for _, d := range sel.Disks() {
-		if d.State != Failed {
+		if d.State == Active && to == Active {
+			d.Out = time.Time{}
+		} else if d.State != Failed {
 			d.State = to
 		}
 	}

@@ -113,7 +113,7 @@ func (s *Spec) Validate() error {
 	if _, err := s.Authority(); err != nil {
 		return err
 	}
-	return s.validatePolicies()
+	return errors.Join(checkRepairAfter(s.RepairAfter), s.validatePolicies())
 }
 
 // validatePolicies returns an error unless the rings are those that swift.conf needs.

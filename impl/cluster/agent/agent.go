@@ -10,6 +10,7 @@
 // that name the cluster ID and the epoch of its document in the header X-Apus-Lineage:
 //
 //	GET  /status          the Status of the node
+//	GET  /peer            the Status of the node with the query's "name", if this one reaches it
 //	GET  /read            the document and the fence, with the Freshness in the query's "want" if possible
 //	GET  /document        the node's own copy, which may be stale; 304 unless its version exceeds the query's "after"
 //	GET  /log             the consensus.Mark of the last entry that the node has applied
@@ -90,7 +91,8 @@ type Agent struct {
 		failure error
 		// abstains says why the agent takes no part in the consensus, and standing why the others refuse it.
 		abstains, standing error
-		waiting            string
+		// waiting says why the reconciler takes no step, and repair why self-repair takes none.
+		waiting, repair string
 	}
 }
 
@@ -268,7 +270,7 @@ func (a *Agent) members(consensus.Value) (all []consensus.Member) {
 	}
 	for _, n := range a.committed.Nodes {
 		if n.ID != 0 {
-			all = append(all, consensus.Member{ID: n.ID, Zone: fmt.Sprint(n.Region, "-", n.Zone), Leaving: n.State == cluster.Removing})
+			all = append(all, consensus.Member{ID: n.ID, Zone: fmt.Sprint(n.Region, "-", n.Zone), Leaving: n.State == cluster.Removing || n.Out})
 		}
 	}
 	return all

@@ -17,6 +17,7 @@ import (
 	"apus/impl/cluster/reconcile"
 	"apus/impl/host"
 	"apus/impl/lib/usertext"
+	"apus/impl/storage/label"
 )
 
 // dataDir matches the directories in which Swift keeps data on a device.
@@ -64,7 +65,7 @@ func checkAttributes(fsys host.FS, dir string) error {
 const diskTimeout = 2 * time.Second
 
 // measureDisks returns the reports on the disks of a node that have not been marked as failed.
-func (a *Agent) measureDisks(ctx context.Context, n *cluster.Node) map[string]reconcile.DiskReport {
+func (a *Agent) measureDisks(ctx context.Context, s *cluster.Spec, n *cluster.Node) map[string]reconcile.DiskReport {
 	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
 	defer cancel()
 	disks := slices.DeleteFunc(slices.Clone(n.Disks), func(d cluster.Disk) bool { return d.State == cluster.Failed })
@@ -72,7 +73,13 @@ func (a *Agent) measureDisks(ctx context.Context, n *cluster.Node) map[string]re
 	for i, d := range disks {
 		dir := path.Join(n.Root, d.Name)
 		reports[d.Name] = reconcile.DiskReport{Problem: dir + " does not respond"}
-		results[i] = a.probes.DoChan(dir, func() (any, error) { return measure(a.host.FS, dir, n.Directories), nil })
+		results[i] = a.probes.DoChan(fmt.Sprint(dir, d.IsOut()), func() (any, error) {
+			r := measure(a.host.FS, dir, n.Directories)
+			if r.Problem == "" && d.IsOut() {
+				r.Problem = checkAge(a.host, dir, d.Out, s.MaxTimeOut())
+			}
+			return r, nil
+		})
 	}
 	for i, d := range disks {
 		var r singleflight.Result
@@ -88,6 +95,18 @@ func (a *Agent) measureDisks(ctx context.Context, n *cluster.Node) map[string]re
 		reports[d.Name] = r.Val.(reconcile.DiskReport)
 	}
 	return reports
+}
+
+// checkAge returns why a disk that has been out since a time must not return with its data, or "". Its servers cannot tell, because
+// they count it as in service while it is in no ring.
+func checkAge(h *host.Host, dir string, out time.Time, limit time.Duration) (problem string) {
+	switch last, err := label.LastJoined(h.FS, dir, out); {
+	case err != nil:
+		return fmt.Sprintf("%s cannot be read: %v", dir, err)
+	case !last.IsZero() && h.Clock.Now().Sub(last) > limit:
+		return fmt.Sprintf("%s has missed all deletions since %s, and could bring that data back", dir, last.Format(time.RFC3339))
+	}
+	return ""
 }
 
 func measure(fsys host.FS, dir string, mayBeDirectory bool) (r reconcile.DiskReport) {

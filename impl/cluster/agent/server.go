@@ -32,6 +32,8 @@ type Status struct {
 	Voters []uint64      `json:"voters"`
 	// Waiting is why the reconciler takes no step, if the node runs it.
 	Waiting string `json:"waiting,omitempty"`
+	// Repair is likewise why self-repair leaves something that is down in the rings, or that is back outside them.
+	Repair string `json:"repair,omitempty"`
 	// Abstains means that the agent takes no part in the consensus. Problem says why.
 	Abstains bool `json:"abstains,omitempty"`
 	// Format is the latest format of documents that it can read, and AgentKey the fingerprint of its own key. Release 0.4 has neither.
@@ -89,6 +91,12 @@ func (a *Agent) route(ctx context.Context, req *web.Request) *web.Response {
 	switch req.Method + " " + req.Path {
 	case "GET /status":
 		return respond(a.status(ctx), nil)
+	case "GET /peer":
+		n, _, err := doc.Split(req.Query().Get("name"))
+		if err != nil {
+			return respond(nil, err)
+		}
+		return respond(a.peers.status(ctx, n))
 	case "GET /document":
 		if doc.Version > number("after") {
 			return respond(json.RawMessage(doc.Encode()), nil)
@@ -206,12 +214,12 @@ func (a *Agent) status(ctx context.Context) Status {
 	a.mu.Lock()
 	doc, installed, problem := a.mu.doc, a.mu.installed, cmp.Or(a.mu.abstains, a.mu.standing, errors.Join(a.mu.unreadable, a.mu.failure))
 	s.Abstains = a.mu.abstains != nil
-	if s.Waiting = a.mu.waiting; installed != nil {
+	if s.Waiting, s.Repair = a.mu.waiting, a.mu.repair; installed != nil {
 		s.Version, s.RingsAge = installed.Version, a.mu.ringsAge.Elapsed()
 	}
 	a.mu.Unlock()
 	if n := doc.Member(a.self.ID); n != nil {
-		s.Disks = a.measureDisks(ctx, n)
+		s.Disks = a.measureDisks(ctx, &doc.Spec, n)
 		if problem == nil && installed != nil && installed.Built() {
 			problem = a.checkServers(ctx, installed, n)
 			s.Reloading, s.Stopped = errors.Is(problem, errReloading), errors.Is(problem, errStopped)

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"slices"
 
 	"apus/impl/cluster"
@@ -20,7 +21,7 @@ func (g gate) ring(name string) *health.Ring {
 	return &g.status.Rings[slices.IndexFunc(g.status.Rings, func(r health.Ring) bool { return r.Name == name })]
 }
 
-// failed returns the test for the devices of a ring that the operator has marked as failed.
+// failed returns the test for the devices of a ring that have been marked as failed, or are out.
 func (r *ringState) failed() func(*ring.Device) bool {
 	keys := map[deviceKey]bool{}
 	for _, t := range r.targets {
@@ -38,7 +39,7 @@ func (g gate) check(rings []*ringState) error {
 		status, failed := g.ring(r.Name), r.failed()
 		var err error
 		if slices.ContainsFunc(status.Ring.Devices(), failed) {
-			err = survivorsSettled(*status, failed, g.since)
+			err = cmp.Or(checkOutDevices(g.spec, status), survivorsSettled(*status, failed, g.since))
 		} else {
 			err = Settled(*status, g.status.Voting(status), g.since)
 		}

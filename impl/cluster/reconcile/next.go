@@ -43,6 +43,8 @@ type Observation struct {
 	Voters []uint64
 	// Health returns the status of the document's rings. That is costly, so Next calls it only when nothing else keeps it waiting.
 	Health func() (*health.Cluster, error)
+	// Witness returns the name of a member whose agent reaches that of a node, or "". Only Repair calls it.
+	Witness func(*cluster.Node) string
 }
 
 // ringState is a ring of the document, with its wanted devices.
@@ -89,12 +91,13 @@ func targets(s *cluster.Spec, r cluster.Ring) (all []Target) {
 	for _, n := range s.Nodes {
 		for _, d := range n.Disks {
 			weight, used := d.Weights[r.Name]
-			if !used || d.State == cluster.Removing {
+			failed := d.State == cluster.Failed || d.IsOut()
+			if !used || d.State == cluster.Removing && !failed {
 				continue
-			} else if d.State != cluster.Active {
+			} else if d.State != cluster.Active || failed {
 				weight = 0
 			}
-			all = append(all, Target{Failed: d.State == cluster.Failed, Device: ring.Device{
+			all = append(all, Target{Failed: failed, Device: ring.Device{
 				Region: n.Region, Zone: n.Zone, IP: n.IP, Port: port, ReplicationIP: n.IP, ReplicationPort: port, Device: d.Name, Weight: weight,
 			}})
 		}
@@ -148,8 +151,8 @@ func Next(d *cluster.Document, o Observation) (next *cluster.Document, what stri
 		return next, "offer the policy of the " + next.Rings[i].Name + " ring to clients", nil
 	}
 	if d.Paused {
-		return nil, "", Wait(`the reconciler is paused; "apus cluster resume" continues`)
-	} else if left := max(d.StepInterval, minStepInterval) - age; left > 0 {
+		return nil, "", errPaused
+	} else if left := stepInterval(d) - age; left > 0 {
 		return nil, "", waitf("the last step is too recent; %v remain", left.Round(time.Second))
 	}
 	if what = forget(next, rings, o.Voters); what != "" {
@@ -161,6 +164,10 @@ func Next(d *cluster.Document, o Observation) (next *cluster.Document, what stri
 
 // minStepInterval lets every daemon notice a ring.
 const minStepInterval = ring.ReloadInterval + 5*time.Second
+
+func stepInterval(d *cluster.Document) time.Duration { return max(d.StepInterval, minStepInterval) }
+
+const errPaused = Wait(`the reconciler is paused; "apus cluster resume" continues`)
 
 // build creates the rings that do not exist yet. They hold no data, and so take all their steps at once.
 func build(next *cluster.Document, rings []*ringState) (what string, err error) {
@@ -197,12 +204,12 @@ func store(next *cluster.Document, r *ringState, converging bool) error {
 	return err
 }
 
-// installed returns a Wait unless every node serves with the files of the document, and otherwise for how long all have had its rings.
+// installed returns a Wait unless every node that is not out serves with the files of the document, and otherwise for how long all have had its rings.
 func installed(d *cluster.Document, reports map[string]Report) (age time.Duration, err error) {
 	age = maxReplicationAge + d.StepInterval
 	for _, n := range d.Nodes {
 		switch r, responds := reports[n.Name]; {
-		case n.State == cluster.Failed:
+		case n.State == cluster.Failed, n.Out:
 		case n.ID == 0:
 			return 0, waitf(`%s has not joined, or is locked out; run the command from "apus cluster token" on it`, n.IP)
 		case !responds:
@@ -220,12 +227,7 @@ func installed(d *cluster.Document, reports map[string]Report) (age time.Duratio
 
 // forget takes the disks and nodes that are leaving out of the spec, once no ring has them.
 func forget(next *cluster.Document, rings []*ringState, voters []uint64) (what string) {
-	inRings := map[deviceKey]bool{}
-	for _, r := range rings {
-		for _, d := range r.builder.Devices() {
-			inRings[keyOf(&d.Device)] = true
-		}
-	}
+	inRings := devicesOf(rings)
 	var gone []string
 	for i := range next.Nodes {
 		n := &next.Nodes[i]

@@ -2,7 +2,7 @@
 //
 // [Step] moves one ring towards the wanted devices, and never moves two replicas of a partition. [Settled] says whether
 // the data has followed the last step. [Next] combines them for a managed cluster, and [NewPlan] runs all steps in
-// advance to show an operator what a change will do.
+// advance to show an operator what a change will do. [Repair] takes dead machines and disks out of the rings, and back.
 package reconcile
 
 import (

@@ -120,6 +120,13 @@ func (d Device) read() (l Label, lostCanary bool, err error) {
 	return l, false, err
 }
 
+// LastJoined returns the latest time up to before at which the object server of the device in dir was known to have missed
+// nothing. It is zero for a device that has been formatted since.
+func LastJoined(fsys host.FS, dir string, before time.Time) (time.Time, error) {
+	l, _, err := Device{FS: fsys, Dir: dir, Data: Data{Server: "object"}}.read()
+	return l.Joined.Last(before), err
+}
+
 // write replaces the label atomically and durably, with the fingerprint of d.Hasher.
 func (d Device) write(l Label) error {
 	if l.Salt == "" {

@@ -187,7 +187,11 @@ func (s *session) replaceCommand(f *pflag.FlagSet) action {
 			s.warnIfMounted(v, old)
 			return errors.Join(old.SetState(cluster.Failed), v.AddDisks(old.Node, []cluster.Volume{volume}))
 		}
-		c.printf("The replicators rebuild the data of %s in place, without a change of the rings unless its size differs.\n", old)
+		if old.IsOut() {
+			c.printf("%s is out. The cluster takes it back once its data has been rebuilt elsewhere.\n", old)
+		} else {
+			c.printf("The replicators rebuild the data of %s in place, without a change of the rings unless its size differs.\n", old)
+		}
 		v.Resize(old.Disk, volume.Size)
 		return nil
 	})
@@ -227,7 +231,7 @@ func (v view) problem(sel cluster.Selection) string {
 // warnIfDown tells the operator that a drain cannot begin yet.
 func (s *session) warnIfDown(v view) func(cluster.Selection) error {
 	return func(sel cluster.Selection) error {
-		if why := v.problem(sel); why != "" {
+		if why := v.problem(sel); why != "" && !sel.IsOut() {
 			s.printf("Warning: %s. Data moves once it is back. If it is lost, use \"apus cluster remove --failed\".\n", why)
 		}
 		return nil
@@ -244,7 +248,13 @@ func (s *session) warnIfMounted(v view, sel cluster.Selection) {
 func stateCommand(name string, to cluster.State) func(*session, *pflag.FlagSet) action {
 	return func(s *session, f *pflag.FlagSet) action {
 		return s.riskOptions(f).change(name, func(_ context.Context, v view, args []string) error {
-			return setStates(v, args, to, s.warnIfDown(v))
+			return setStates(v, args, to, func(sel cluster.Selection) error {
+				returns := func(d *cluster.Disk) bool { return d.IsOut() && d.State == cluster.Active && to == cluster.Active }
+				if why := v.problem(sel); why != "" && slices.ContainsFunc(sel.Disks(), returns) {
+					return fmt.Errorf("%s is out, and cannot return to the rings: %s", sel, why)
+				}
+				return s.warnIfDown(v)(sel)
+			})
 		})
 	}
 }

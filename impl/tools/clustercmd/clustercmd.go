@@ -71,6 +71,8 @@ func commands() []command {
 		{"add-policy", "NAME", "Add a replicated or erasure-coded storage policy", 1, 1, (*session).policyCommand},
 		{"config", "[FILE]", "List the configuration files, or print one", 0, 1, (*session).configCommand},
 		{"set", "FILE SECTION KEY=VALUE...", "Change options on every machine; an empty value removes one", 3, -1, (*session).setCommand},
+		{"maintenance", "MACHINE...", "Keep self-repair from rebuilding the data of machines while they are down", 1, -1, (*session).maintenanceCommand},
+		{"self-repair", "on|off", "Choose whether the cluster rebuilds the data of dead machines and disks by itself", 1, 1, (*session).selfRepairCommand},
 		{"pause", "", "Keep the reconciler from changing the rings", 0, 0, (*session).pauseCommand},
 		{"resume", "", "Let the reconciler go on, or change its pace", 0, 0, (*session).resumeCommand},
 		{"adopt", "[BUILDERS]", "Take over a cluster that was set up by hand, from a directory with its builder files", 0, 1, (*session).adoptCommand},

@@ -123,6 +123,9 @@ func (st *Status) text(verbose bool) string {
 	} else if st.Paused {
 		b.WriteString("The reconciler is paused.\n")
 	}
+	if st.Repair != "" {
+		fmt.Fprintf(&b, "Self-repair: %s.\n", st.Repair)
+	}
 	st.printMachines(&b, verbose)
 	if t := newTable(&b); len(st.Capacity) > 0 {
 		fmt.Fprintln(t, "\nPOLICY\tROOM FOR\tFULLEST DISK")

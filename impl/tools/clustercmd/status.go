@@ -28,6 +28,7 @@ type Status struct {
 	Paused   bool              `json:"paused"`
 	Released bool              `json:"released"`
 	Waiting  string            `json:"waiting,omitempty"`
+	Repair   string            `json:"self_repair,omitempty"`
 	Progress *progress         `json:"progress,omitempty"`
 	Upgrade  *upgrade          `json:"upgrade,omitempty"`
 	Machines []machineStatus   `json:"machines"`
@@ -138,7 +139,9 @@ func (s *session) gather(ctx context.Context, c *agent.Client) *Status {
 			st.Problems = append(st.Problems, err.Error())
 		}
 	}
-	st.addMachines(doc, statuses, failures)
+	if st.addMachines(doc, statuses, failures); !doc.Released {
+		st.addRepair(doc, statuses)
+	}
 	if doc.Upgrading() && !doc.Released {
 		st.Upgrade = &upgrade{doc.NextStage(), agent.AwaitedByUpgrade(doc, statuses)}
 	}
@@ -161,18 +164,18 @@ func (st *Status) addMachines(doc *cluster.Document, statuses map[string]agent.S
 	var leader agent.Status
 	for _, n := range doc.Nodes {
 		if s := statuses[n.Name]; s.Leader != 0 && s.Leader == n.ID {
-			leader, st.Waiting = s, s.Waiting
+			leader, st.Waiting, st.Repair = s, s.Waiting, s.Repair
 		}
 	}
 	problem := func(format string, args ...any) { st.Problems = append(st.Problems, fmt.Sprintf(format, args...)) }
 	for _, n := range doc.Nodes {
 		s, up := statuses[n.Name]
-		m := machineStatus{Name: n.Name, Address: n.IP, Region: n.Region, Zone: n.Zone, State: st.shown(n.State), Up: up, Release: s.Release, Disks: []diskStatus{}}
+		m := machineStatus{Name: n.Name, Address: n.IP, Region: n.Region, Zone: n.Zone, State: st.shown(n.State, n.Out), Up: up, Release: s.Release, Disks: []diskStatus{}}
 		if slices.Contains(leader.Voters, n.ID) {
 			m.Role = map[bool]string{true: "leader", false: "voter"}[n.ID == leader.ID]
 		}
 		switch {
-		case n.State == cluster.Failed, doc.Released:
+		case n.State == cluster.Failed, n.Out && !up, doc.Released:
 		case n.ID == 0:
 			problem(`%s has not joined, or is locked out; run the command from "apus cluster token" on it`, n.IP)
 		case !up:
@@ -187,8 +190,8 @@ func (st *Status) addMachines(doc *cluster.Document, statuses map[string]agent.S
 			st.Settled = false
 		}
 		for _, d := range n.Disks {
-			disk := diskStatus{d.Name, st.shown(d.State), d.Weights[string(health.Objects)], s.Disks[d.Name]}
-			if disk.Size = cmp.Or(disk.Size, d.Size); disk.Problem != "" {
+			disk := diskStatus{d.Name, st.shown(d.State, d.IsOut()), d.Weights[string(health.Objects)], s.Disks[d.Name]}
+			if disk.Size = cmp.Or(disk.Size, d.Size); disk.Problem != "" && !d.IsOut() {
 				problem(`%s: %s; mount an empty disk there and run "apus cluster replace %s:%s"`, n.Name, disk.Problem, n.Name, d.Name)
 			}
 			m.Disks = append(m.Disks, disk)
@@ -200,8 +203,11 @@ func (st *Status) addMachines(doc *cluster.Document, statuses map[string]agent.S
 	}
 }
 
-func (st *Status) shown(s cluster.State) cluster.State {
-	if s == cluster.Draining && st.Settled {
+func (st *Status) shown(s cluster.State, isOut bool) cluster.State {
+	switch {
+	case isOut && s != cluster.Failed:
+		return markedOut
+	case s == cluster.Draining && st.Settled:
 		return drained
 	}
 	return s

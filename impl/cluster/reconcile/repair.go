@@ -1,0 +1,239 @@
+package reconcile
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"apus/impl/cluster"
+	"apus/impl/storage/health"
+)
+
+// This file has self-repair. It marks what has been down for the grace period as out, as Ceph does. Next then treats those
+// disks like failed ones, but keeps them in the spec, so that they can return.
+
+// Repair returns the successor of a document in which self-repair marks machines or disks as out, or takes them back, and
+// what it changes. It returns nil if there is nothing to do, and a Wait if something is down but must stay in the rings.
+func Repair(d *cluster.Document, o Observation, w *Watch) (next *cluster.Document, what string, err error) {
+	if d.Released || !d.Built() {
+		return nil, "", nil
+	}
+	if next, what, err = readmit(d, o, w); next != nil || err != nil {
+		return next, what, err
+	}
+	if next, what, err = markOut(d, o, w); next != nil || err != nil {
+		return next, what, err
+	}
+	return takeBack(d, o, w)
+}
+
+// edited returns a successor for an edit of the spec.
+func edited(d *cluster.Document) *cluster.Document {
+	next := d.Successor()
+	next.Revision++
+	return next
+}
+
+func names(all []cluster.Selection) string {
+	var texts []string
+	for _, sel := range all {
+		texts = append(texts, sel.String())
+	}
+	return strings.Join(texts, ", ")
+}
+
+// markOut marks all that is down, or nothing: while one replica of a partition is rebuilt, the others must serve.
+func markOut(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, string, error) {
+	next := edited(d)
+	down := unrepaired(&next.Spec, w)
+	if len(down) == 0 {
+		return nil, "", nil
+	} else if err := checkDue(&next.Spec, down, w); err != nil {
+		return nil, "", err
+	}
+	for _, sel := range down {
+		sel.Node.Out = sel.Node.Out || sel.Disk == nil
+		for _, disk := range sel.Disks() {
+			if !disk.IsOut() {
+				disk.Out = o.Now.UTC()
+			}
+		}
+	}
+	for _, check := range []func(*cluster.Document, []cluster.Selection, Observation) error{checkExtent, checkWitnesses, checkPlan, checkUnusable} {
+		if err := check(next, down, o); err != nil {
+			return nil, "", waitf("%s stays in the rings, because %v", names(down), err)
+		}
+	}
+	return next, "mark " + names(down) + " as out, and rebuild its data elsewhere", nil
+}
+
+// unrepaired returns the machines that are down, and such disks of the others, unless they are out or have failed already.
+func unrepaired(s *cluster.Spec, w *Watch) (down []cluster.Selection) {
+	isIn := func(d *cluster.Disk) bool { return !d.IsOut() && d.State != cluster.Failed }
+	for i := range s.Nodes {
+		machine := cluster.Selection{Node: &s.Nodes[i]}
+		if _, isDown := w.downFor(machine); isDown {
+			if !machine.Node.Out && machine.Node.State != cluster.Failed || slices.ContainsFunc(machine.Disks(), isIn) {
+				down = append(down, machine)
+			}
+			continue
+		}
+		for _, d := range machine.Disks() {
+			disk := cluster.Selection{Node: machine.Node, Disk: d}
+			if _, isDown := w.downFor(disk); isDown && isIn(d) {
+				down = append(down, disk)
+			}
+		}
+	}
+	return down
+}
+
+// checkDue returns a Wait unless the grace period is over, and the operator has not held self-repair off.
+func checkDue(s *cluster.Spec, down []cluster.Selection, w *Watch) error {
+	var left time.Duration
+	for _, sel := range down {
+		if sel.Node.Maintenance {
+			return waitf(`%s is in maintenance; "apus cluster maintenance --end %[1]s" ends that`, sel.Node.Name)
+		}
+		since, _ := w.downFor(sel)
+		left = max(left, s.RepairAfter-since)
+	}
+	switch {
+	case s.RepairAfter <= 0:
+		return waitf(`it is off, so %s stays in the rings; "apus cluster self-repair on" turns it on`, names(down))
+	case s.Paused:
+		return errPaused
+	case left > 0:
+		return waitf("%s is down, and the grace period ends within %d min", names(down), (left+time.Minute-1)/time.Minute)
+	}
+	return nil
+}
+
+// checkExtent refuses a failure that is too large to be one of hardware. One machine is not, whatever its share of the disks.
+func checkExtent(next *cluster.Document, down []cluster.Selection, _ Observation) error {
+	for _, sel := range down {
+		inZone := slices.DeleteFunc(slices.Clone(next.Nodes), func(n cluster.Node) bool {
+			return n.Region != sel.Node.Region || n.Zone != sel.Node.Zone || len(n.Disks) == 0
+		})
+		if len(inZone) > 1 && !slices.ContainsFunc(inZone, func(n cluster.Node) bool { return !n.Out }) {
+			return waitf("all of zone r%dz%d is down, which looks like a network partition", sel.Node.Region, sel.Node.Zone)
+		}
+	}
+	all := slices.DeleteFunc(next.Disks(), func(sel cluster.Selection) bool { return sel.Disk.State == cluster.Failed })
+	out := slices.DeleteFunc(slices.Clone(all), func(sel cluster.Selection) bool { return !sel.IsOut() })
+	if 4*len(out) > len(all) && slices.ContainsFunc(out, func(sel cluster.Selection) bool { return sel.Node != out[0].Node }) {
+		return waitf(`%d of %d disks would be out, and the limit is a quarter; "apus cluster remove --failed" gives up those that are lost`, len(out), len(all))
+	}
+	return nil
+}
+
+func checkWitnesses(_ *cluster.Document, down []cluster.Selection, o Observation) error {
+	for _, sel := range down {
+		if sel.Disk != nil || sel.Node.ID == 0 {
+			continue
+		} else if witness := o.Witness(sel.Node); witness != "" {
+			return waitf("%s reaches %s and the leader does not, which looks like a network partition", witness, sel)
+		}
+	}
+	return nil
+}
+
+func checkPlan(next *cluster.Document, _ []cluster.Selection, o Observation) error {
+	p, err := NewPlan(next, o.Reports, o.Now)
+	if err == nil && len(p.Risks) > 0 {
+		return Wait(p.Risks[0] + "; add machines or disks")
+	}
+	return err
+}
+
+func checkUnusable(next *cluster.Document, _ []cluster.Selection, o Observation) error {
+	status, err := o.Health()
+	for i := 0; err == nil && i < len(status.Rings); i++ {
+		err = checkOutDevices(&next.Spec, &status.Rings[i])
+	}
+	return err
+}
+
+// checkOutDevices returns a Wait if a device that is out still serves in a ring. Its removal would cost a working replica.
+func checkOutDevices(s *cluster.Spec, r *health.Ring) error {
+	for _, sel := range s.Disks() {
+		if !sel.IsOut() || sel.Disk.State == cluster.Failed {
+			continue
+		}
+		for _, d := range r.Ring.Devices() {
+			if status, responds := r.Disks[d.ID]; keyOf(d) == keyOfDisk(sel) && responds && status.Unusable == "" {
+				return waitf("%s still serves data; check the agent of %s", sel, sel.Node.Name)
+			}
+		}
+	}
+	return nil
+}
+
+func keyOfDisk(sel cluster.Selection) deviceKey { return deviceKey{sel.Node.IP, sel.Disk.Name} }
+
+// isBack reports whether a machine or disk has worked for a time. Its agent must know that it is out, and so have checked the age of its data.
+func isBack(d *cluster.Document, sel cluster.Selection, o Observation, w *Watch, least time.Duration) bool {
+	r := o.Reports[sel.Node.Name]
+	return w.upFor(sel, least) && r.Version == d.Version && r.Problem == ""
+}
+
+// readmit takes back what needs no step of the rings: machines, and disks that have returned before they have left every ring.
+func readmit(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, string, error) {
+	next := edited(d)
+	back := slices.DeleteFunc(next.Disks(), func(sel cluster.Selection) bool { return !sel.IsOut() || !isBack(d, sel, o, w, 0) })
+	if len(back) > 0 {
+		rings, err := openRings(d, o.Now)
+		if err != nil {
+			return nil, "", err
+		}
+		inRings := devicesOf(rings)
+		back = slices.DeleteFunc(back, func(sel cluster.Selection) bool { return !inRings[keyOfDisk(sel)] })
+	}
+	for _, sel := range back {
+		sel.Node.Out, sel.Disk.Out = false, time.Time{}
+	}
+	for i := range next.Nodes {
+		if sel := (cluster.Selection{Node: &next.Nodes[i]}); sel.Node.Out && isBack(d, sel, o, w, stepInterval(d)) {
+			sel.Node.Out, back = false, append(back, sel)
+		}
+	}
+	if len(back) == 0 {
+		return nil, "", nil
+	}
+	return next, "take " + names(back) + " back", nil
+}
+
+// takeBack returns disks to the rings once their data has been rebuilt. Their marks are cleared by the step that adds them, so that
+// their data cannot get too old in between.
+func takeBack(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, string, error) {
+	trial := edited(d)
+	trial.Version = d.Version
+	back := slices.DeleteFunc(trial.Disks(), func(sel cluster.Selection) bool {
+		return !sel.IsOut() || sel.Node.Out || sel.Disk.State != cluster.Active || !isBack(d, sel, o, w, stepInterval(d))
+	})
+	if len(back) == 0 {
+		return nil, "", nil
+	} else if idle, err := Idle(d); !idle || err != nil {
+		return nil, "", errors.Join(err, waitf("%s returns to the rings after the change in progress", names(back)))
+	}
+	for _, sel := range back {
+		sel.Disk.Out = time.Time{}
+	}
+	next, what, err := Next(trial, o)
+	if err != nil {
+		return nil, "", waitf("%s cannot return to the rings yet: %v", names(back), err)
+	}
+	return next, "take " + names(back) + " back, " + what, nil
+}
+
+// devicesOf returns the devices that are in any of some rings.
+func devicesOf(rings []*ringState) map[deviceKey]bool {
+	all := map[deviceKey]bool{}
+	for _, r := range rings {
+		for _, d := range r.builder.Devices() {
+			all[keyOf(&d.Device)] = true
+		}
+	}
+	return all
+}

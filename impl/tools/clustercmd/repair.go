@@ -1,0 +1,107 @@
+package clustercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"apus/impl/cluster"
+	"apus/impl/cluster/agent"
+)
+
+// This file has the commands that control self-repair.
+
+var errOldAgents = errors.New(`some agents still run release 0.4, which has no self-repair; upgrade those that "apus cluster status" names`)
+
+func (s *session) selfRepairCommand(f *pflag.FlagSet) action {
+	after := f.Duration("after", cluster.DefaultRepairAfter, "grace period, for which a machine or disk must be down (from 1m to 24h)")
+	return s.withClient(func(ctx context.Context, c *agent.Client, args []string) error {
+		done := fmt.Sprintf("Self-repair is on. It rebuilds the data of a machine or disk that has been down for %s.\n", duration(*after))
+		switch {
+		case args[0] == "off" && !f.Changed("after"):
+			*after, done = cluster.NoRepair, "Self-repair is off. A rebuild in progress continues, and disks that return are still taken back.\n"
+		case args[0] != "on":
+			return usagef(`use "apus cluster self-repair off", or "apus cluster self-repair on" with or without --after`)
+		case *after < cluster.MinRepairAfter || *after > cluster.MaxRepairAfter:
+			return usagef("--after is %v; it must be from 1m to 24h", *after)
+		}
+		_, err := c.Update(ctx, "self-repair "+args[0], func(next *cluster.Document) error {
+			if next.RepairAfter = *after; next.Format == 1 {
+				return errOldAgents
+			}
+			return nil
+		})
+		if err == nil {
+			s.printf("%s", done)
+		}
+		return err
+	})
+}
+
+func (s *session) maintenanceCommand(f *pflag.FlagSet) action {
+	end := f.Bool("end", false, "end the maintenance")
+	return s.withClient(func(ctx context.Context, c *agent.Client, args []string) error {
+		what, done := "maintenance ", `Self-repair leaves %[1]s in the rings until "apus cluster maintenance --end %[1]s".`
+		if *end {
+			what, done = "maintenance --end ", "The maintenance of %s has ended."
+		}
+		_, err := c.Update(ctx, what+strings.Join(args, " "), func(next *cluster.Document) error {
+			if next.Format == 1 {
+				return errOldAgents
+			}
+			for _, arg := range args {
+				n, disk, err := next.Split(arg)
+				switch {
+				case err != nil:
+					return err
+				case disk != "":
+					return usagef("maintenance applies to a whole machine; name %s without a disk", n.Name)
+				case n.Out && !*end:
+					return fmt.Errorf("%s is out already, and its data is rebuilt elsewhere; the cluster takes it back when it returns", n.Name)
+				}
+				n.Maintenance = !*end
+			}
+			return nil
+		})
+		if err == nil {
+			s.printf(done+"\n", strings.Join(args, " "))
+		}
+		return err
+	})
+}
+
+// markedOut is the state that status shows for a machine or disk that self-repair has marked.
+const markedOut cluster.State = "out"
+
+// addRepair warns of what self-repair has taken out, and of what holds it off.
+func (st *Status) addRepair(doc *cluster.Document, statuses map[string]agent.Status) {
+	warn := func(format string, args ...any) { st.Warnings = append(st.Warnings, fmt.Sprintf(format, args...)) }
+	for _, n := range doc.Nodes {
+		s, up := statuses[n.Name]
+		if n.Maintenance {
+			warn(`%s is in maintenance, so self-repair leaves it alone; "apus cluster maintenance --end %[1]s" ends that`, n.Name)
+		}
+		if n.Out && !up && n.State != cluster.Failed {
+			warn(`%s is out, and is taken back if it returns; if it is lost, run "apus cluster remove --failed %[1]s"`, n.Name)
+		}
+		for _, d := range n.Disks {
+			if why := s.Disks[d.Name].Problem; d.IsOut() && why != "" {
+				warn(`%s:%s is out: %s; mount an empty disk there and run "apus cluster replace %[1]s:%[2]s"`, n.Name, d.Name, why)
+			}
+		}
+	}
+	isReturning := func(sel cluster.Selection) bool {
+		s, up := statuses[sel.Node.Name]
+		return sel.IsOut() && sel.Disk.State == cluster.Active && up && s.Disks[sel.Disk.Name].Problem == ""
+	}
+	if slices.ContainsFunc(doc.Disks(), isReturning) {
+		st.Settled = false
+	}
+	if doc.RepairAfter == 0 && doc.Format > 1 {
+		warn(`the cluster does not rebuild the data of a dead machine or disk by itself; run "apus cluster self-repair on", or "off" to keep it so`)
+	}
+}

@@ -1,0 +1,100 @@
+package clustercmd
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/cluster"
+	"apus/impl/host"
+	simnet "apus/sim/net"
+)
+
+// foundWithSpare returns the leader and the other machines of a cluster that has room to repair itself.
+func (s *site) foundWithSpare() (*box, []*box) {
+	first := s.add()
+	first.run("init --machines 4 --part-power 3 /srv/node/a" + first.place())
+	first.start()
+	for range 3 {
+		s.add().join(first)
+	}
+	time.Sleep(10 * time.Second)
+	first.run("self-repair on --after 1m")
+	return s.leader(s.all)
+}
+
+func (b *box) refuses(line, message string) {
+	b.t.Helper()
+	out, ok := b.try(line)
+	require.False(b.t, ok, line)
+	require.Contains(b.t, out, message)
+}
+
+func (b *box) takesForOut(other *box) bool {
+	n, _, err := b.document().Split(other.name)
+	require.NoError(b.t, err)
+	return n.Out
+}
+
+func TestDeadLeaderIsMarkedAfterItsMaintenance(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		dead, others := s.foundWithSpare()
+		b := others[0]
+		b.refuses("self-repair on --after 5s", "from 1m to 24h")
+		b.refuses("self-repair yes", "self-repair off")
+		b.refuses("maintenance s1:a", "a whole machine")
+		b.run("maintenance " + dead.name)
+		dead.stop()
+		time.Sleep(2 * time.Minute)
+		require.False(t, b.takesForOut(dead))
+		require.Contains(t, b.run("status"), "Self-repair: "+dead.name+" is in maintenance")
+
+		b.run("maintenance --end " + dead.name)
+		time.Sleep(30 * time.Second)
+		require.True(t, b.takesForOut(dead))
+		require.Contains(t, b.run("status --verbose"), "DOWN, out")
+		b.refuses("maintenance "+dead.name, "is out already")
+		b.refuses("undrain --yes "+dead.name, "does not respond")
+		s.requireAgreement(others)
+	})
+}
+
+func TestMachineThatOthersReachIsNotMarked(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		leader, others := s.foundWithSpare()
+		s.net.SetRule("link", simnet.Rule{Kind: simnet.Partition, From: leader.ip, To: others[0].ip, Both: true})
+		time.Sleep(3 * time.Minute)
+		require.False(t, leader.takesForOut(others[0]))
+		require.Contains(t, leader.status().Repair, "looks like a network partition")
+	})
+}
+
+func TestOldDataDoesNotReturn(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		leader, others := s.foundWithSpare()
+		b := others[0]
+		b.stop()
+		time.Sleep(2 * time.Minute)
+		require.True(t, leader.takesForOut(b))
+		b.start()
+		time.Sleep(10 * time.Second)
+		require.NoError(t, b.fs.MkdirAll("/srv/node/a/labels", 0o755))
+		for _, c := range []struct {
+			joined time.Duration // ago
+			isOld  bool
+		}{{0, false}, {5 * 24 * time.Hour, false}, {6 * 24 * time.Hour, true}} {
+			at := time.Now().Add(-c.joined).UTC().Format(time.RFC3339)
+			label := fmt.Sprintf(`{"salt": "s", "joined": [{"from": %q, "to": %[1]q}]}`, at)
+			require.NoError(t, host.ReplaceFile(b.fs, "/srv/node/a/labels/object.json", []byte(label)))
+			require.Equal(t, c.isOld, b.status().Disks["a"].Problem != "", c.joined)
+		}
+		leader.refuses("undrain --yes "+b.name, "has missed all deletions")
+	})
+}
+
+func TestShortReclaimAgeLimitsTheTimeOut(t *testing.T) {
+	s := cluster.Spec{Files: map[string]string{"container-server.conf": "[container-replicator]\nreclaim_age = 14400\n"}}
+	require.Equal(t, 3*time.Hour, s.MaxTimeOut())
+}
