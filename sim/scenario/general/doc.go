@@ -27,7 +27,7 @@
 //   - cases, in small cases: races, pairwise, requests, nodes, operator, tools, or iam (only that workload, on a managed cluster).
 //   - deployment, in small cases: manual (a cluster with drawn options), single-node or managed.
 //   - change, in a managed cluster: the operator's first, which is join, add-disk, set-weight, drain, remove,
-//     replace, lock-out, recover, restore, add-policy or set.
+//     replace, lock-out, neglect (left to self-repair), recover, restore, add-policy or set.
 //   - operator, in long runs: none, disk, ring, sharding, rotation, relink, policy, account,
 //     keystone, or voters.
 //   - outages, in long runs: nodes, absence (one long outage), blackouts (of all nodes), or space
@@ -43,6 +43,7 @@
 //
 //   - To save CPU time, the partition power is 2 or 3, the step interval is 20 seconds, and disks have 128 or
 //     256 MiB, so that their ballast is small.
+//   - The change neglect lowers the grace period of self-repair to a minute.
 //   - "apus cluster set" adds the clients' tempauth users and a console, and sets access_key_account, anonymous_account and min_segment_size.
 //   - The simulator stands in for systemd, and for the process that passes the sockets on in a reload. File owners are not simulated.
 //

@@ -16,7 +16,14 @@ import (
 	ref "apus/sim/reference"
 )
 
-// toolCase is a small case whose clients run tools. Their requests are not known in advance, so invariants check them.
+// toolCase is a small case whose clients run tools. Their requests are not known in advance, so invariants check them:
+//
+//   - With any fault or none, a listing calls a version noncurrent only if another write can have replaced it. Each key
+//     keeps its last write. A new bucket inherits nothing.
+//   - A minute after all machines were killed or lost power during writes, GET and the listings agree about every key.
+//   - If uploads or another program use up the bytes or inodes of all disks, reads, listings and deletions succeed. A write that
+//     does not fit gets 507 and changes nothing. A single node frees the space within a minute. An eventual policy only runs
+//     out of bytes, keeps its reserve, and may respond with 503.
 type toolCase struct {
 	*bucket // without a generator and a checker
 	stream  string

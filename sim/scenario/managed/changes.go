@@ -34,6 +34,7 @@ func allChanges() []*change {
 		{name: "remove", begin: (*Operator).remove, weight: 1, machines: 4, shrinks: true},
 		{name: "replace", begin: (*Operator).replaceDisk, weight: 1, losesReplica: true},
 		{name: "lock-out", begin: (*Operator).lockOut, weight: 1, losesReplica: true},
+		{name: "neglect", begin: (*Operator).neglect, weight: 2, machines: 4, shrinks: true, losesReplica: true},
 		{name: "recover", begin: (*Operator).recoverQuorum, weight: 2, losesReplica: true},
 		{name: "restore", begin: (*Operator).restore, weight: 1, losesReplica: true, quick: true},
 		{name: "add-policy", begin: (*Operator).addPolicy, weight: 2, machines: 4, quick: true},
@@ -122,9 +123,7 @@ func (o *Operator) remove(ctx context.Context, rng *rand.Rand) {
 func (o *Operator) replaceDisk(ctx context.Context, rng *rand.Rand) {
 	m := pick(rng, o.active()...)
 	d := pick(rng, o.usedDrives(m)...)
-	o.outages = append(o.outages, o.beginOutage("disk-wipe", m))
-	o.cluster.DestroyDisk(m.index, d.name)
-	o.history.forgetItems()
+	o.destroy(m, d)
 	o.sleep(between(rng, time.Second, 20*time.Second))
 	target, canSpare := m.name+":"+d.name, len(o.usedDrives(m)) > 1 || len(o.active()) > o.neededMachines()
 	switch n := rng.IntN(3); {

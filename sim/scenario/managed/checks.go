@@ -29,13 +29,19 @@ const (
 
 // awaitHealth repairs what only an operator can, and waits for the rest. Afterwards every member serves.
 func (o *Operator) awaitHealth(ctx context.Context, rng *rand.Rand) {
+	if o.awaitConvergence(ctx, rng, func() bool { return o.repair(ctx, rng) }); !o.failed() {
+		o.resumeService()
+	}
+}
+
+// awaitConvergence waits until the cluster is healthy, and repair finds nothing to do.
+func (o *Operator) awaitConvergence(ctx context.Context, rng *rand.Rand, repair func() bool) {
 	for end := o.world.Elapsed() + convergenceBound; !o.failed(); o.sleep(pollInterval) {
 		why := "the operator's repairs have not been accepted"
-		if o.checkSaved(); !o.repair(ctx, rng) {
+		if o.checkSaved(); !repair() {
 			why = o.divergence(ctx, rng)
 		}
 		if why == "" {
-			o.resumeService()
 			return
 		} else if o.world.Elapsed() > end {
 			o.failWith(o.describe(ctx), "convergence", "%v after the last fault, %s", convergenceBound, why)
@@ -74,6 +80,8 @@ func (o *Operator) divergence(ctx context.Context, rng *rand.Rand) string {
 		return "the reconciler has not finished"
 	} else if on == nil {
 		return "no member is running"
+	} else if why := o.awaitedReturn(); why != "" {
+		return why
 	}
 	if status := o.status(ctx, on); !status.Healthy || !status.Settled {
 		o.sleep(2 * pollInterval) // the command is costly
@@ -107,7 +115,7 @@ func (o *Operator) checkWeights() {
 		for _, m := range o.machines {
 			for _, d := range m.drives {
 				want := 0.0
-				if s := o.specOf(m, d); s != nil && s.State == cluster.Active {
+				if s := o.specOf(m, d); s != nil && s.State == cluster.Active && !s.IsOut() {
 					want = s.Weights[spec.Name]
 				}
 				if got := weights[m.ip+d.name]; got != want {

@@ -119,10 +119,15 @@ func (o *Operator) confirm(ctx context.Context, rng *rand.Rand, what string, opt
 
 // insist repeats a command that shows a plan until it has taken effect, as long as the agents have faults.
 func (o *Operator) insist(ctx context.Context, rng *rand.Rand, what string, options ...string) {
+	o.insistOn(ctx, rng, what, strings.Join(append([]string{what, "--yes"}, options...), " "))
+}
+
+// insistOn is like insist for any command line, which the history calls what.
+func (o *Operator) insistOn(ctx context.Context, rng *rand.Rand, what, line string) {
 	const maxAttempts = 6
 	before := o.history.length()
 	for range maxAttempts {
-		o.confirm(ctx, rng, what, options...)
+		o.command(ctx, o.anyMember(rng), what, line)
 		if o.failed() || slices.ContainsFunc(o.history.docs[before:], func(d *document) bool { return d.entry().what == what }) {
 			return
 		}

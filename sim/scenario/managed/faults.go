@@ -49,7 +49,7 @@ func (o *Operator) boot(m *machine) {
 	if m.serving && !o.await(time.Minute, func() bool { return o.cluster.Serves(m.index) }) {
 		o.fail("convergence", "the servers of %s have not started", m.name)
 	}
-	m.down = false
+	m.down, m.mendedAt = false, o.world.Elapsed()
 }
 
 // disturbMachines may let a machine fail in the first seconds of a change, and after each of its steps. The reconciler takes
@@ -236,6 +236,7 @@ func (o *Operator) disturbAgents(ctx context.Context, rng *rand.Rand) {
 		o.sleep(between(rng, 0, 10*time.Millisecond))
 	}
 	o.clients.CountFault("agent-" + kind)
+	o.agentsDisturbedUntil = max(o.agentsDisturbedUntil, o.world.Elapsed()+lasts)
 	o.note("fault of the agents of %s and %s for %v: %s", victims[0].name, victims[1].name, lasts, kind)
 	network := o.cluster.Network()
 	for i, v := range slices.Compact(victims) {

@@ -96,6 +96,7 @@ func (o *Operator) commit(m *machine, doc *document) {
 		o.note("version %d: %s", doc.Version, doc.entry().what)
 	}
 	if doc.recovery == h.recoveries() {
+		o.checkMarks(doc)
 		o.changeRings(doc)
 	}
 	h.docs, h.byID[doc.History[0].ID], h.last[doc.recovery] = append(h.docs, doc), doc, doc
@@ -133,8 +134,9 @@ func (o *Operator) checkStep(spec cluster.Ring, before, after *ring.Ring) {
 	o.checks++
 	failed := func(dev *ring.Device) bool {
 		sel, err := doc.Select(dev.IP + ":" + dev.Device)
-		return err == nil && sel.Disk.State == cluster.Failed
+		return err == nil && (sel.Disk.State == cluster.Failed || sel.IsOut())
 	}
+	isGivenUp := func(sel cluster.Selection) bool { return sel.Disk.State == cluster.Failed }
 	rebuilds := slices.ContainsFunc(before.Devices(), failed)
 	for part := range uint32(before.Partitions()) {
 		moved := 0
@@ -148,9 +150,12 @@ func (o *Operator) checkStep(spec cluster.Ring, before, after *ring.Ring) {
 			}
 		}
 	}
+	if rebuilds && !slices.ContainsFunc(doc.Disks(), isGivenUp) {
+		o.checkSpread(step, before, after)
+	}
 	for _, m := range o.running() {
 		// A machine that has lost its system disk may have done so after the reconciler has asked it.
-		if m.serving && !o.hasRing(m, spec.Name, before) {
+		if m.serving && !o.node(m).Out && !o.hasRing(m, spec.Name, before) {
 			o.fail("stale ring", "%s comes before %s has the previous ring", step, m.name)
 		}
 	}

@@ -29,6 +29,10 @@ type machine struct {
 	drives   []*drive
 	// down means that it has no power, hangs or runs no services, and dead that the operator has given it up.
 	down, dead bool
+	// mendedAt is when it last got power, or a disk.
+	mendedAt time.Duration
+	// linkCut means that one other machine cannot reach it.
+	linkCut bool
 	// wanted means that it should be a member, and leaving that the operator has tried to remove it.
 	wanted, leaving bool
 	// excluded keeps the operator from touching it yet, although its agent is no member.
@@ -56,7 +60,10 @@ type snapshot struct {
 }
 
 // drive is a disk for data.
-type drive struct{ name string }
+type drive struct {
+	name      string
+	destroyed bool
+}
 
 func (d *drive) path() string { return path.Join(drivesDir, d.name) }
 
@@ -71,6 +78,15 @@ func (o *Operator) mountDrive(rng *rand.Rand, m *machine) *drive {
 // format mounts an empty disk in the place of a drive. It is small, because the files of its ballast cost time.
 func (o *Operator) format(rng *rand.Rand, m *machine, d *drive) {
 	o.cluster.MountDisk(m.index, d.name, pick[int64](rng, 128, 128, 256)<<20)
+	m.mendedAt, d.destroyed = o.world.Elapsed(), false
+	o.history.forgetItems()
+}
+
+// destroy lets a drive fail for good. Its machine counts as down until the cluster is healthy.
+func (o *Operator) destroy(m *machine, d *drive) {
+	o.outages = append(o.outages, o.beginOutage("disk-wipe", m))
+	o.cluster.DestroyDisk(m.index, d.name)
+	d.destroyed = true
 	o.history.forgetItems()
 }
 

@@ -14,6 +14,8 @@
 //   - managed/two replicas, managed/stale ring, managed/paused, managed/unsettled: A step of a ring has moved two replicas of
 //     a partition, or has come before all machines had the last ring, during a pause, or before the data had followed.
 //   - managed/convergence: The cluster does not become healthy, match its spec or renew its certificates.
+//   - managed/self-repair: The reconciler has not marked a dead machine or disk as out, has marked one that works, or has left a
+//     partition on fewer machines.
 //   - managed/locked out: An agent responds to a machine that has been removed.
 //   - managed/usage, managed/init: A command line is invalid, or the cluster cannot be created.
 package managed
@@ -65,6 +67,8 @@ type Operator struct {
 	outages []func()
 	// givingUp reports that the operator gives up the data of most machines.
 	givingUp bool
+	// agentsDisturbedUntil is the end of the last fault of agents that has begun.
+	agentsDisturbedUntil time.Duration
 	// tasks counts the tasks of the present change.
 	tasks            sync.WaitGroup
 	commands, checks int64

@@ -1,0 +1,153 @@
+package managed
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"apus/impl/cluster"
+	"apus/impl/cluster/agent"
+	"apus/impl/ring"
+	simcluster "apus/sim/cluster"
+	"apus/sim/disk"
+	simnet "apus/sim/net"
+)
+
+// markBound is the time after the grace period in which self-repair must act. A new leader begins that period again.
+const markBound = 6 * time.Minute
+
+// neglect lets something fail for longer than the grace period of self-repair, while the operator does nothing about it.
+func (o *Operator) neglect(ctx context.Context, rng *rand.Rand) {
+	o.insistOn(ctx, rng, "self-repair on", "self-repair on --after 1m")
+	o.spawn(&o.tasks, func() {
+		m := pick(rng, o.active()...)
+		for range pick(rng, 0, 0, 2) { // it flaps
+			o.interrupt(ctx, m, "power-cut", disk.RandomSubset, between(rng, 20*time.Second, 50*time.Second), 0)
+			o.sleep(between(rng, time.Second, 20*time.Second))
+		}
+		pick(rng, o.neglectMachine, o.neglectMachine, o.neglectMachine, o.neglectDisk, o.neglectAgent, o.neglectLink)(ctx, rng, m)
+		o.insistOn(ctx, rng, "self-repair on", "self-repair on")
+	})
+}
+
+func (o *Operator) isOut(m *machine) bool {
+	n := o.node(m)
+	return n != nil && (n.Out || cluster.Selection{Node: n}.IsOut())
+}
+
+// awaitRepair waits until self-repair has marked a machine, or one of its disks, as out.
+func (o *Operator) awaitRepair(ctx context.Context, m *machine) {
+	o.checks++
+	if limit := o.history.latest().RepairAfter + markBound; !o.await(limit, func() bool { return o.isOut(m) }) {
+		o.failWith(o.describe(ctx), "self-repair", "%v after its failure, %s is not out", limit, m.name)
+	}
+	o.world.Mark("managed: self-repair")
+}
+
+// neglectMachine cuts the power of a machine. It returns during the rebuild, or after the cluster has survived another failure, or never.
+func (o *Operator) neglectMachine(ctx context.Context, rng *rand.Rand, m *machine) {
+	o.withdraw(m)
+	end := o.beginOutage("power-cut", m)
+	o.cutPower(m, disk.RandomSubset)
+	if o.awaitRepair(ctx, m); rng.IntN(2) == 0 {
+		o.outages = append(o.outages, end)
+		o.sleep(between(rng, 0, pick(rng, time.Second, time.Minute)))
+		o.boot(m)
+		return
+	}
+	o.awaitConvergence(ctx, rng, func() bool { return false })
+	end()
+	if other := o.anyMember(rng); other != nil {
+		o.interrupt(ctx, other, "power-cut", disk.RandomSubset, between(rng, 5*time.Second, 40*time.Second), 0)
+	}
+	if m.dead = rng.IntN(3) == 0; !m.dead {
+		o.boot(m)
+	}
+}
+
+// neglectDisk destroys a disk, and later mounts an empty one in its place.
+func (o *Operator) neglectDisk(ctx context.Context, rng *rand.Rand, m *machine) {
+	d := pick(rng, o.usedDrives(m)...)
+	o.destroy(m, d)
+	o.awaitRepair(ctx, m)
+	o.sleep(between(rng, 0, 2*time.Minute))
+	o.format(rng, m, d)
+}
+
+// neglectAgent stops an agent, while its servers work.
+func (o *Operator) neglectAgent(_ context.Context, _ *rand.Rand, m *machine) {
+	o.clients.CountFault("agent-kill")
+	o.cluster.Kill(m.index, simcluster.AgentUnit)
+	o.sleep(2 * time.Minute)
+	o.startAgent(m)
+}
+
+// neglectLink keeps one machine, which may be the leader, from asking another's agent and servers for their status.
+func (o *Operator) neglectLink(_ context.Context, rng *rand.Rand, m *machine) {
+	from := o.anyMember(rng, m)
+	if from == nil {
+		return
+	}
+	o.withdraw(from) // its proxy would have a second failure
+	defer o.beginOutage("partition", m)()
+	doc, network := o.history.latest(), o.cluster.Network()
+	for _, port := range []int{agent.Port, doc.Port("account"), doc.Port("container"), doc.Port("object")} {
+		id := o.unique("partition ")
+		network.SetRule(id, simnet.Rule{Kind: simnet.Partition, From: from.ip, To: m.ip, Port: port, Both: true})
+		defer network.ClearRule(id)
+	}
+	m.linkCut = true
+	o.sleep(2 * time.Minute)
+	m.linkCut = false
+}
+
+// hasFailed reports whether a disk of a machine may have been down when the leader last looked.
+func (o *Operator) hasFailed(m *machine, d *cluster.Disk) bool {
+	const maxDelay = 40 * time.Second // from the leader's question to the commit
+	switch then := o.world.Elapsed() - maxDelay; {
+	case !o.isMember(m), m.down, m.mendedAt > then:
+		return true
+	case m.linkCut && o.agentsDisturbedUntil > then: // the witnesses may not have reached it either
+		return true
+	}
+	return slices.ContainsFunc(m.drives, func(own *drive) bool { return own.name == d.Name && own.destroyed })
+}
+
+// checkMarks checks that self-repair marks nothing as out that works.
+func (o *Operator) checkMarks(doc *document) {
+	for _, sel := range doc.Disks() {
+		before, err := o.history.latest().Select(sel.String())
+		if o.checks++; err == nil && sel.IsOut() && !before.IsOut() && !o.hasFailed(o.machineAt(sel.Node.IP), sel.Disk) {
+			o.fail("self-repair", "version %d marks %s as out, which works", doc.Version, sel)
+		}
+	}
+}
+
+// checkSpread checks that a step which removes devices that are out leaves each partition on as many machines as before.
+func (o *Operator) checkSpread(step string, before, after *ring.Ring) {
+	machines := func(r *ring.Ring, part uint32) int {
+		var ips []string
+		for _, d := range r.Primaries(part) {
+			ips = append(ips, d.IP)
+		}
+		slices.Sort(ips)
+		return len(slices.Compact(ips))
+	}
+	for part := range uint32(before.Partitions()) {
+		if was, is := machines(before, part), machines(after, part); is < was {
+			o.fail("self-repair", "%s leaves partition %d on %d machines instead of %d", step, part, is, was)
+		}
+	}
+}
+
+// awaitedReturn returns why self-repair has yet to take something back, or "".
+func (o *Operator) awaitedReturn() string {
+	for _, m := range o.running() {
+		if o.isOut(m) && o.node(m).State == cluster.Active {
+			return fmt.Sprint(m.name, " works, and has not been taken back")
+		}
+	}
+	return ""
+}
