@@ -85,6 +85,9 @@ type Node struct {
 	// Out means that self-repair has found the machine dead, so that no step waits for it. Maintenance keeps it from that.
 	Out         bool `json:"out,omitempty"`
 	Maintenance bool `json:"maintenance,omitempty"`
+	// Fenced makes the servers of the others refuse a machine that is out and has left the rings. It could otherwise start
+	// without its agent, and replicate old data by its old rings.
+	Fenced bool `json:"fenced,omitempty"`
 }
 
 // Disk is a device of a node.
@@ -94,8 +97,10 @@ type Disk struct {
 	State State  `json:"state"`
 	// Weights has the rings that use the disk, by name.
 	Weights map[string]float64 `json:"weights"`
-	// Out is when self-repair has found the disk dead, or zero. Whatever its State, it is then taken out of the rings.
-	Out time.Time `json:"out,omitzero"`
+	// Out means that self-repair has found the disk dead. Whatever its State, it is then taken out of the rings.
+	Out bool `json:"out,omitempty"`
+	// Left is when it has left a ring for that reason, until it is in all again. Its data gets older meanwhile.
+	Left time.Time `json:"left,omitzero"`
 }
 
 // State says what is to become of a disk or a node.

@@ -184,7 +184,7 @@ func (s *Spec) FileNames() []string { return slices.Sorted(maps.Keys(s.Files)) }
 func (s *Spec) Members() string {
 	var b strings.Builder
 	for _, n := range s.Nodes {
-		if n.Key != "" {
+		if n.Key != "" && !n.Fenced {
 			b.WriteString(n.Key + " " + n.Name + " " + n.IP + "\n")
 		}
 	}

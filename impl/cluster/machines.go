@@ -7,7 +7,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 )
 
 // This file has the edits of a spec that concern machines and disks.
@@ -203,7 +202,7 @@ func (sel Selection) SetState(to State) error {
 	}
 	for _, d := range sel.Disks() {
 		if d.State == Active && to == Active {
-			d.Out = time.Time{}
+			d.Out = false
 		} else if d.State != Failed {
 			d.State = to
 		}

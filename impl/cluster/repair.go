@@ -18,9 +18,6 @@ const (
 	NoRepair time.Duration = -1
 )
 
-// IsOut reports whether self-repair keeps the disk out of the rings.
-func (d *Disk) IsOut() bool { return !d.Out.IsZero() }
-
 // Disks returns every disk with its machine.
 func (s *Spec) Disks() (all []Selection) {
 	for i := range s.Nodes {
@@ -32,7 +29,9 @@ func (s *Spec) Disks() (all []Selection) {
 }
 
 // IsOut reports whether self-repair keeps any of the selected disks out of the rings.
-func (sel Selection) IsOut() bool { return slices.ContainsFunc(sel.Disks(), (*Disk).IsOut) }
+func (sel Selection) IsOut() bool {
+	return slices.ContainsFunc(sel.Disks(), func(d *Disk) bool { return d.Out })
+}
 
 // MaxTimeOut returns for how long a disk can be out, and still return with its data. After reclaim_age that would bring deleted
 // objects back. The margin allows for the precision of the disk's label.

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -73,10 +74,12 @@ func (a *Agent) measureDisks(ctx context.Context, s *cluster.Spec, n *cluster.No
 	for i, d := range disks {
 		dir := path.Join(n.Root, d.Name)
 		reports[d.Name] = reconcile.DiskReport{Problem: dir + " does not respond"}
-		results[i] = a.probes.DoChan(fmt.Sprint(dir, d.IsOut()), func() (any, error) {
+		results[i] = a.probes.DoChan(fmt.Sprint(dir, d.Out, d.Left), func() (any, error) {
 			r := measure(a.host.FS, dir, n.Directories)
-			if r.Problem == "" && d.IsOut() {
-				r.Problem = checkAge(a.host, dir, d.Out, s.MaxTimeOut())
+			if r.Problem == "" && (d.Out || !d.Left.IsZero()) {
+				if err := checkReturn(a.host, dir, d.Left, s.MaxTimeOut()); err != nil {
+					r.Problem = err.Error()
+				}
 			}
 			return r, nil
 		})
@@ -97,16 +100,18 @@ func (a *Agent) measureDisks(ctx context.Context, s *cluster.Spec, n *cluster.No
 	return reports
 }
 
-// checkAge returns why a disk that has been out since a time must not return with its data, or "". Its servers cannot tell, because
-// they count it as in service while it is in no ring.
-func checkAge(h *host.Host, dir string, out time.Time, limit time.Duration) (problem string) {
-	switch last, err := label.LastJoined(h.FS, dir, out); {
-	case err != nil:
-		return fmt.Sprintf("%s cannot be read: %v", dir, err)
-	case !last.IsZero() && h.Clock.Now().Sub(last) > limit:
-		return fmt.Sprintf("%s has missed all deletions since %s, and could bring that data back", dir, last.Format(time.RFC3339))
+// checkReturn returns an error unless a disk can return to the rings, which it has left at a time unless that is zero. Its
+// servers cannot tell whether its data is too old, because they count it as in service while it is in no ring.
+func checkReturn(h *host.Host, dir string, left time.Time, limit time.Duration) error {
+	v, err := Inspect(h.FS, dir, true)
+	if err != nil || !v.HasData || left.IsZero() {
+		return err
 	}
-	return ""
+	last, err := label.LastJoined(h.FS, dir, left)
+	if last = cmp.Or(last, left); err == nil && h.Clock.Now().Sub(last) > limit {
+		return fmt.Errorf("%s has missed all deletions since %s, and could bring that data back", dir, last.Format(time.RFC3339))
+	}
+	return err
 }
 
 func measure(fsys host.FS, dir string, mayBeDirectory bool) (r reconcile.DiskReport) {

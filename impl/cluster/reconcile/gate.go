@@ -39,7 +39,7 @@ func (g gate) check(rings []*ringState) error {
 		status, failed := g.ring(r.Name), r.failed()
 		var err error
 		if slices.ContainsFunc(status.Ring.Devices(), failed) {
-			err = cmp.Or(checkOutDevices(g.spec, status), survivorsSettled(*status, failed, g.since))
+			err = cmp.Or(checkRemoval(g.spec, g.status, status), survivorsSettled(*status, failed, g.since))
 		} else {
 			err = Settled(*status, g.status.Voting(status), g.since)
 		}

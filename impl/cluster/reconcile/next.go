@@ -91,7 +91,7 @@ func targets(s *cluster.Spec, r cluster.Ring) (all []Target) {
 	for _, n := range s.Nodes {
 		for _, d := range n.Disks {
 			weight, used := d.Weights[r.Name]
-			failed := d.State == cluster.Failed || d.IsOut()
+			failed := d.State == cluster.Failed || d.Out
 			if !used || d.State == cluster.Removing && !failed {
 				continue
 			} else if d.State != cluster.Active || failed {
@@ -275,7 +275,7 @@ func stepRings(next *cluster.Document, rings []*ringState, o Observation, since 
 		}
 		moved, left = moved+now, left+later
 	}
-	return recordStep(next, moved, left, o.Now), nil
+	return recordStep(next, moved, left, o.Now), noteAbsences(next, o.Now)
 }
 
 // stepRing takes the next step of one ring, if it has one. It returns how many replicas move in this step, and in the later ones.

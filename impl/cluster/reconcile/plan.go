@@ -283,7 +283,7 @@ func newSpace(d *cluster.Document, reports map[string]Report, rings []*ringState
 		for _, disk := range n.Disks {
 			r := reports[n.Name].Disks[disk.Name]
 			s.disks[deviceKey{n.IP, disk.Name}] = &diskSpace{name: n.Name + ":" + disk.Name, size: float64(cmp.Or(r.Size, disk.Size)), used: float64(r.Used),
-				leaves: disk.State != cluster.Active || disk.IsOut()}
+				leaves: disk.State != cluster.Active || disk.Out}
 		}
 	}
 	var used, replicas float64

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"apus/impl/cluster"
+	"apus/impl/ring"
 	"apus/impl/storage/health"
 )
 
@@ -19,13 +20,12 @@ func Repair(d *cluster.Document, o Observation, w *Watch) (next *cluster.Documen
 	if d.Released || !d.Built() {
 		return nil, "", nil
 	}
-	if next, what, err = readmit(d, o, w); next != nil || err != nil {
-		return next, what, err
+	for _, stage := range []func(*cluster.Document, Observation, *Watch) (*cluster.Document, string, error){readmit, fence, markOut, takeBack} {
+		if next, what, err = stage(d, o, w); next != nil || err != nil {
+			break
+		}
 	}
-	if next, what, err = markOut(d, o, w); next != nil || err != nil {
-		return next, what, err
-	}
-	return takeBack(d, o, w)
+	return next, what, err
 }
 
 // edited returns a successor for an edit of the spec.
@@ -52,12 +52,11 @@ func markOut(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, s
 	} else if err := checkDue(&next.Spec, down, w); err != nil {
 		return nil, "", err
 	}
+	back := clearMarks(d, next, o, w) // they may be the only room
 	for _, sel := range down {
 		sel.Node.Out = sel.Node.Out || sel.Disk == nil
 		for _, disk := range sel.Disks() {
-			if !disk.IsOut() {
-				disk.Out = o.Now.UTC()
-			}
+			disk.Out = true
 		}
 	}
 	for _, check := range []func(*cluster.Document, []cluster.Selection, Observation) error{checkExtent, checkWitnesses, checkPlan, checkUnusable} {
@@ -65,12 +64,16 @@ func markOut(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, s
 			return nil, "", waitf("%s stays in the rings, because %v", names(down), err)
 		}
 	}
-	return next, "mark " + names(down) + " as out, and rebuild its data elsewhere", nil
+	what := "mark " + names(down) + " as out"
+	if len(back) > 0 {
+		what += ", and take " + names(back) + " back"
+	}
+	return next, what, nil
 }
 
 // unrepaired returns the machines that are down, and such disks of the others, unless they are out or have failed already.
 func unrepaired(s *cluster.Spec, w *Watch) (down []cluster.Selection) {
-	isIn := func(d *cluster.Disk) bool { return !d.IsOut() && d.State != cluster.Failed }
+	isIn := func(d *cluster.Disk) bool { return !d.Out && d.State != cluster.Failed }
 	for i := range s.Nodes {
 		machine := cluster.Selection{Node: &s.Nodes[i]}
 		if _, isDown := w.downFor(machine); isDown {
@@ -150,22 +153,29 @@ func checkPlan(next *cluster.Document, _ []cluster.Selection, o Observation) err
 func checkUnusable(next *cluster.Document, _ []cluster.Selection, o Observation) error {
 	status, err := o.Health()
 	for i := 0; err == nil && i < len(status.Rings); i++ {
-		err = checkOutDevices(&next.Spec, &status.Rings[i])
+		err = checkRemoval(&next.Spec, status, &status.Rings[i])
 	}
 	return err
 }
 
-// checkOutDevices returns a Wait if a device that is out still serves in a ring. Its removal would cost a working replica.
-func checkOutDevices(s *cluster.Spec, r *health.Ring) error {
+// checkRemoval returns a Wait unless a ring can do without its devices that are out: they must not serve, and every partition must
+// have a quorum without them. Otherwise their return would end an outage that their removal makes permanent.
+func checkRemoval(s *cluster.Spec, status *health.Cluster, r *health.Ring) error {
+	removes := false
 	for _, sel := range s.Disks() {
-		if !sel.IsOut() || sel.Disk.State == cluster.Failed {
+		i := slices.IndexFunc(r.Ring.Devices(), func(d *ring.Device) bool { return sel.Disk.Out && keyOf(d) == keyOfDisk(sel) })
+		if i < 0 || sel.Disk.State == cluster.Failed {
 			continue
 		}
-		for _, d := range r.Ring.Devices() {
-			if status, responds := r.Disks[d.ID]; keyOf(d) == keyOfDisk(sel) && responds && status.Unusable == "" {
-				return waitf("%s still serves data; check the agent of %s", sel, sel.Node.Name)
-			}
+		removes = true
+		if disk, responds := r.Disks[r.Ring.Devices()[i].ID]; responds && disk.Unusable == "" && sel.Disk.Left.IsZero() {
+			return waitf("%s still serves data; check the agent of %s", sel, sel.Node.Name)
 		}
+	}
+	if !removes {
+		return nil
+	} else if n := r.WithoutQuorum(status.Voting(r)); n > 0 {
+		return waitf("%d partitions of the %s ring have no quorum without the disks that are down; bring them back", n, r.Name)
 	}
 	return nil
 }
@@ -191,11 +201,11 @@ func readmit(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, s
 		back = slices.DeleteFunc(back, func(sel cluster.Selection) bool { return !inRings[keyOfDisk(sel)] })
 	}
 	for _, sel := range back {
-		sel.Node.Out, sel.Disk.Out = false, time.Time{}
+		sel.Node.Out, sel.Node.Fenced, sel.Disk.Out = false, false, false
 	}
 	for i := range next.Nodes {
 		if sel := (cluster.Selection{Node: &next.Nodes[i]}); sel.Node.Out && isBack(d, sel, o, w, stepInterval(d)) {
-			sel.Node.Out, back = false, append(back, sel)
+			sel.Node.Out, sel.Node.Fenced, back = false, false, append(back, sel)
 		}
 	}
 	if len(back) == 0 {
@@ -204,27 +214,68 @@ func readmit(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, s
 	return next, "take " + names(back) + " back", nil
 }
 
-// takeBack returns disks to the rings once their data has been rebuilt. Their marks are cleared by the step that adds them, so that
-// their data cannot get too old in between.
+// fence sets cluster.Node.Fenced. A machine that is still in a ring is not fenced, because it must serve if it returns without the agents.
+func fence(d *cluster.Document, o Observation, _ *Watch) (*cluster.Document, string, error) {
+	for i, n := range d.Nodes {
+		if _, responds := o.Reports[n.Name]; responds || !n.Out || n.Fenced || len(n.Disks) == 0 {
+			continue
+		}
+		rings, err := openRings(d, o.Now)
+		if err != nil {
+			return nil, "", err
+		}
+		inRings := devicesOf(rings)
+		if !slices.ContainsFunc(n.Disks, func(disk cluster.Disk) bool { return inRings[deviceKey{n.IP, disk.Name}] }) {
+			next := d.Successor()
+			next.Nodes[i].Fenced = true
+			return next, "refuse the servers of " + n.Name + " until it is taken back", nil
+		}
+	}
+	return nil, "", nil
+}
+
+// takeBack lets the disks that work again return to the rings, once their data has been rebuilt.
 func takeBack(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, string, error) {
-	trial := edited(d)
-	trial.Version = d.Version
-	back := slices.DeleteFunc(trial.Disks(), func(sel cluster.Selection) bool {
-		return !sel.IsOut() || sel.Node.Out || sel.Disk.State != cluster.Active || !isBack(d, sel, o, w, stepInterval(d))
-	})
+	next := edited(d)
+	back := clearMarks(d, next, o, w)
 	if len(back) == 0 {
 		return nil, "", nil
 	} else if idle, err := Idle(d); !idle || err != nil {
 		return nil, "", errors.Join(err, waitf("%s returns to the rings after the change in progress", names(back)))
 	}
-	for _, sel := range back {
-		sel.Disk.Out = time.Time{}
+	return next, "take " + names(back) + " back", nil
+}
+
+// clearMarks clears Out in the successor of d for the disks that work again, and returns them.
+func clearMarks(d, next *cluster.Document, o Observation, w *Watch) (back []cluster.Selection) {
+	for _, sel := range next.Disks() {
+		if sel.Disk.Out && !sel.Node.Out && sel.Disk.State == cluster.Active && isBack(d, sel, o, w, stepInterval(d)) {
+			sel.Disk.Out, back = false, append(back, sel)
+		}
 	}
-	next, what, err := Next(trial, o)
-	if err != nil {
-		return nil, "", waitf("%s cannot return to the rings yet: %v", names(back), err)
+	return back
+}
+
+// noteAbsences updates cluster.Disk.Left after a step of the rings.
+func noteAbsences(next *cluster.Document, now time.Time) error {
+	rings, err := openRings(next, now)
+	absent := map[deviceKey]bool{}
+	for _, r := range rings {
+		have := devicesOf([]*ringState{r})
+		for _, sel := range next.Disks() {
+			if _, used := sel.Disk.Weights[r.Name]; used && !have[keyOfDisk(sel)] {
+				absent[keyOfDisk(sel)] = true
+			}
+		}
 	}
-	return next, "take " + names(back) + " back, " + what, nil
+	for _, sel := range next.Disks() {
+		if !absent[keyOfDisk(sel)] {
+			sel.Disk.Left = time.Time{}
+		} else if sel.Disk.Out && sel.Disk.Left.IsZero() {
+			sel.Disk.Left = now.UTC()
+		}
+	}
+	return err
 }
 
 // devicesOf returns the devices that are in any of some rings.

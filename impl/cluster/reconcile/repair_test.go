@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/cluster"
+	"apus/impl/lib/caspaxos"
 	"apus/impl/storage/health"
 )
 
@@ -104,6 +105,7 @@ func TestWhatSelfRepairTakesOut(t *testing.T) {
 		"a whole zone":          {8, 1, []string{"s1", "s2"}, inTwoZones, nil, "all of zone r1z0 is down"},
 		"another reaches it":    {4, 1, []string{"s2"}, func(s *site) { s.witness = "s3" }, nil, "s3 reaches s2"},
 		"only its agent":        {4, 1, nil, func(s *site) { s.silent = []string{"s2"} }, nil, "s2:d0 still serves"},
+		"no other quorum":       {4, 1, []string{"s2"}, (*site).leaveOneVoter, nil, "no quorum without"},
 		"maintenance":           {4, 2, []string{"s2:d0"}, func(s *site) { s.Nodes[1].Maintenance = true }, nil, "s2 is in maintenance"},
 		"paused":                {4, 1, []string{"s2"}, func(s *site) { s.Paused = true }, nil, "paused"},
 		"off":                   {4, 1, []string{"s2"}, func(s *site) { s.RepairAfter = cluster.NoRepair }, nil, "it is off"},
@@ -125,6 +127,25 @@ func TestWhatSelfRepairTakesOut(t *testing.T) {
 			require.NoError(t, why)
 			s.requireSettled()
 		})
+	}
+}
+
+// leaveOneVoter makes only the first primary of each partition vote, as if the others were still being caught up.
+func (s *site) leaveOneVoter() {
+	down := s.health
+	s.health = func(r *health.Ring) {
+		for id, disk := range r.Disks {
+			disk.Voters = map[uint32]caspaxos.Membership{}
+			r.Disks[id] = disk
+		}
+		for p := range uint32(r.Ring.Partitions()) {
+			config := &caspaxos.Config{Epoch: 1}
+			for _, d := range r.Ring.Primaries(p) {
+				config.Members = append(config.Members, caspaxos.Member{ID: d.ID, Incarnation: "i"})
+			}
+			r.Disks[config.Members[0].ID].Voters[p] = caspaxos.Membership{Incarnation: "i", Joined: true, Config: config, Power: r.Ring.PartPower()}
+		}
+		down(r)
 	}
 }
 
@@ -186,4 +207,20 @@ func TestWhatIsOutBlocksNoChange(t *testing.T) {
 	s.set("s2", cluster.Failed)
 	require.NoError(t, s.pass(time.Minute))
 	require.Len(t, s.Nodes, 4)
+}
+
+func TestReturnedMachineMakesRoomForTheNextRepair(t *testing.T) {
+	s := newSite(t, 4, 1)
+	s.dead = []string{"s1"}
+	require.NoError(t, s.pass(time.Hour))
+	require.NotZero(t, s.Nodes[0].Disks[0].Left)
+	require.True(t, s.Nodes[0].Fenced)
+	s.dead = []string{"s1", "s2"}
+	require.Error(t, s.pass(time.Hour))
+	s.dead = []string{"s2"}
+	require.NoError(t, s.pass(time.Hour))
+	require.Equal(t, []string{"s2:d0"}, s.outside())
+	require.Zero(t, s.Nodes[0].Disks[0].Left)
+	require.False(t, s.Nodes[0].Fenced)
+	s.requireSettled()
 }

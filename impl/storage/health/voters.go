@@ -126,6 +126,17 @@ func (c *Cluster) Voting(r *Ring) Voting {
 	return NoVoting
 }
 
+// WithoutQuorum counts the partitions that need voters or have some, and in which no quorum responds.
+func (r *Ring) WithoutQuorum(voting Voting) (n int) {
+	for p := range uint32(r.Ring.Partitions()) {
+		v := r.actingVotes(p, voting)
+		if v != nil && !v.HasQuorum() && (voting == AllRequests || v.Latest() != nil) {
+			n++
+		}
+	}
+	return n
+}
+
 // VoterCondition returns the condition of a partition's voters. A primary of an earlier release counts as unreachable.
 func (r *Ring) VoterCondition(p uint32, voting Voting) caspaxos.Condition {
 	if v := r.actingVotes(p, voting); v != nil {

@@ -121,7 +121,7 @@ func (d Device) read() (l Label, lostCanary bool, err error) {
 }
 
 // LastJoined returns the latest time up to before at which the object server of the device in dir was known to have missed
-// nothing. It is zero for a device that has been formatted since.
+// nothing. It is zero if the label does not go back that far.
 func LastJoined(fsys host.FS, dir string, before time.Time) (time.Time, error) {
 	l, _, err := Device{FS: fsys, Dir: dir, Data: Data{Server: "object"}}.read()
 	return l.Joined.Last(before), err

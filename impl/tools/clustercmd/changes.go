@@ -188,7 +188,7 @@ func (s *session) replaceCommand(f *pflag.FlagSet) action {
 			return errors.Join(old.SetState(cluster.Failed), v.AddDisks(old.Node, []cluster.Volume{volume}))
 		}
 		if old.IsOut() {
-			c.printf("%s is out. The cluster takes it back once its data has been rebuilt elsewhere.\n", old)
+			c.printf("%s is out. If it is empty, the cluster takes it back once its data has been rebuilt elsewhere.\n", old)
 		} else {
 			c.printf("The replicators rebuild the data of %s in place, without a change of the rings unless its size differs.\n", old)
 		}
@@ -249,7 +249,7 @@ func stateCommand(name string, to cluster.State) func(*session, *pflag.FlagSet) 
 	return func(s *session, f *pflag.FlagSet) action {
 		return s.riskOptions(f).change(name, func(_ context.Context, v view, args []string) error {
 			return setStates(v, args, to, func(sel cluster.Selection) error {
-				returns := func(d *cluster.Disk) bool { return d.IsOut() && d.State == cluster.Active && to == cluster.Active }
+				returns := func(d *cluster.Disk) bool { return d.Out && d.State == cluster.Active && to == cluster.Active }
 				if why := v.problem(sel); why != "" && slices.ContainsFunc(sel.Disks(), returns) {
 					return fmt.Errorf("%s is out, and cannot return to the rings: %s", sel, why)
 				}

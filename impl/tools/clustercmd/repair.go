@@ -89,7 +89,7 @@ func (st *Status) addRepair(doc *cluster.Document, statuses map[string]agent.Sta
 			warn(`%s is out, and is taken back if it returns; if it is lost, run "apus cluster remove --failed %[1]s"`, n.Name)
 		}
 		for _, d := range n.Disks {
-			if why := s.Disks[d.Name].Problem; d.IsOut() && why != "" {
+			if why := s.Disks[d.Name].Problem; d.Out && why != "" {
 				warn(`%s:%s is out: %s; mount an empty disk there and run "apus cluster replace %[1]s:%[2]s"`, n.Name, d.Name, why)
 			}
 		}

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -78,9 +79,17 @@ func TestOldDataDoesNotReturn(t *testing.T) {
 		b.stop()
 		time.Sleep(2 * time.Minute)
 		require.True(t, leader.takesForOut(b))
+		c := leader.client()
+		defer c.Close()
+		_, err := c.Update(t.Context(), "a step", func(next *cluster.Document) error { // no step is taken without servers
+			sel, err := next.Select(b.name + ":a")
+			sel.Disk.Left = time.Now()
+			return err
+		})
+		require.NoError(t, err)
 		b.start()
 		time.Sleep(10 * time.Second)
-		require.NoError(t, b.fs.MkdirAll("/srv/node/a/labels", 0o755))
+		require.NoError(t, errors.Join(b.fs.MkdirAll("/srv/node/a/labels", 0o755), b.fs.MkdirAll("/srv/node/a/objects/1", 0o755)))
 		for _, c := range []struct {
 			joined time.Duration // ago
 			isOld  bool
@@ -91,6 +100,8 @@ func TestOldDataDoesNotReturn(t *testing.T) {
 			require.Equal(t, c.isOld, b.status().Disks["a"].Problem != "", c.joined)
 		}
 		leader.refuses("undrain --yes "+b.name, "has missed all deletions")
+		require.NoError(t, b.fs.Remove("/srv/node/a/objects/1"))
+		require.Empty(t, b.status().Disks["a"].Problem)
 	})
 }
 

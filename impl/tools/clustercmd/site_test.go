@@ -98,14 +98,23 @@ func (b *box) host() *host.Host {
 	return &host.Host{Name: b.name, FS: b.fs, Net: b.net.Process(fmt.Sprint(b.name, rand.Int()), b.ip), Clock: real.Clock{}, Log: log}
 }
 
+// query stands in for the servers, which respond on the machines whose agents run.
+func (b *box) query(ctx context.Context, h *host.Host, r *health.Ring) {
+	r.Disks = map[int]health.DeviceStatus{}
+	for _, d := range r.Ring.Devices() {
+		if conn, err := h.Net.Dial(ctx, fmt.Sprint(d.IP, ":", agent.Port)); err == nil && conn.Close() == nil {
+			r.Disks[d.ID] = health.DeviceStatus{}
+		}
+	}
+}
+
 // start starts the agent, which must not end by itself.
 func (b *box) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	done, h := make(chan struct{}), b.host()
 	go func() {
 		defer close(done)
-		query := func(context.Context, *host.Host, *health.Ring) {}
-		if err := agent.Run(ctx, h, agent.Config{Dir: etc, Release: b.Release(), Query: query, Console: Console(h, etc)}); ctx.Err() == nil {
+		if err := agent.Run(ctx, h, agent.Config{Dir: etc, Release: b.Release(), Query: b.query, Console: Console(h, etc)}); ctx.Err() == nil {
 			b.t.Errorf("the agent of %s has ended: %v", b.name, err)
 		}
 	}()

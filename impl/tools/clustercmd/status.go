@@ -190,8 +190,8 @@ func (st *Status) addMachines(doc *cluster.Document, statuses map[string]agent.S
 			st.Settled = false
 		}
 		for _, d := range n.Disks {
-			disk := diskStatus{d.Name, st.shown(d.State, d.IsOut()), d.Weights[string(health.Objects)], s.Disks[d.Name]}
-			if disk.Size = cmp.Or(disk.Size, d.Size); disk.Problem != "" && !d.IsOut() {
+			disk := diskStatus{d.Name, st.shown(d.State, d.Out), d.Weights[string(health.Objects)], s.Disks[d.Name]}
+			if disk.Size = cmp.Or(disk.Size, d.Size); disk.Problem != "" && !d.Out {
 				problem(`%s: %s; mount an empty disk there and run "apus cluster replace %s:%s"`, n.Name, disk.Problem, n.Name, d.Name)
 			}
 			m.Disks = append(m.Disks, disk)

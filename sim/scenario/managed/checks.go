@@ -115,7 +115,7 @@ func (o *Operator) checkWeights() {
 		for _, m := range o.machines {
 			for _, d := range m.drives {
 				want := 0.0
-				if s := o.specOf(m, d); s != nil && s.State == cluster.Active && !s.IsOut() {
+				if s := o.specOf(m, d); s != nil && s.State == cluster.Active && !s.Out {
 					want = s.Weights[spec.Name]
 				}
 				if got := weights[m.ip+d.name]; got != want {

@@ -24,10 +24,11 @@ func (o *Operator) neglect(ctx context.Context, rng *rand.Rand) {
 	o.spawn(&o.tasks, func() {
 		m := pick(rng, o.active()...)
 		for range pick(rng, 0, 0, 2) { // it flaps
+			o.withdraw(m)
 			o.interrupt(ctx, m, "power-cut", disk.RandomSubset, between(rng, 20*time.Second, 50*time.Second), 0)
 			o.sleep(between(rng, time.Second, 20*time.Second))
 		}
-		pick(rng, o.neglectMachine, o.neglectMachine, o.neglectMachine, o.neglectDisk, o.neglectAgent, o.neglectLink)(ctx, rng, m)
+		pick(rng, o.neglectMachine, o.neglectMachine, o.neglectTwoMachines, o.neglectDisk, o.neglectAgent, o.neglectLink)(ctx, rng, m)
 		o.insistOn(ctx, rng, "self-repair on", "self-repair on")
 	})
 }
@@ -64,6 +65,26 @@ func (o *Operator) neglectMachine(ctx context.Context, rng *rand.Rand, m *machin
 	}
 	if m.dead = rng.IntN(3) == 0; !m.dead {
 		o.boot(m)
+	}
+}
+
+// neglectTwoMachines lets a second machine fail at any moment of the rebuild. Both return, in either order.
+func (o *Operator) neglectTwoMachines(ctx context.Context, rng *rand.Rand, m *machine) {
+	o.withdraw(m)
+	o.outages = append(o.outages, o.beginOutage("power-cut", m))
+	o.cutPower(m, disk.RandomSubset)
+	o.awaitRepair(ctx, m)
+	o.sleep(between(rng, 0, pick(rng, time.Second, 20*time.Second, time.Minute)))
+	down := []*machine{m}
+	if other := o.anyMember(rng); other != nil {
+		o.withdraw(other)
+		o.outages = append(o.outages, o.beginOutage("power-cut", nil))
+		o.cutPower(other, disk.RandomSubset)
+		down = pick(rng, []*machine{m, other}, []*machine{other, m})
+	}
+	for _, next := range down {
+		o.sleep(between(rng, 0, 2*time.Minute))
+		o.boot(next)
 	}
 }
 
