@@ -113,7 +113,7 @@ type Timing struct {
 type Copies struct {
 	Ring, Device, Task string // such as "object-1", "sdb1", "compared"
 	// Good counts the items that were checked and found healthy. The others count items with a
-	// replica that is missing elsewhere, outdated elsewhere, or corrupt here.
+	// replica that is missing or unreachable elsewhere, outdated elsewhere, or corrupt here.
 	Good, Missing, Outdated, Damaged int64
 	Unknown                          int64 // partitions that were not checked, or not against all replicas
 	Oldest                           int64 // Unix time of the oldest check; 0 if never checked

@@ -1,6 +1,10 @@
 package health
 
-import "apus/impl/event"
+import (
+	"slices"
+
+	"apus/impl/event"
+)
 
 // Summary condenses one daemon's record of a device.
 type Summary struct {
@@ -38,8 +42,22 @@ func (s *Record) Summary() Summary {
 	return out
 }
 
+// unconfirmed counts the replicas on devices that did not respond. A Summary has only their partitions, as unknown.
+func (s *Record) unconfirmed() (n int64) {
+	for _, e := range s.Entries {
+		for _, id := range e.Unknown {
+			if !slices.Contains(e.Lacking, id) { // otherwise Missing or Outdated covers it
+				n += e.Items
+			}
+		}
+	}
+	return n
+}
+
+// event counts unconfirmed replicas as missing, because a dead machine never reports that it has lost them.
 func (s *Record) event(ring, device string, task Task) event.Copies {
 	sum := s.Summary()
+	sum.Missing += s.unconfirmed()
 	return event.Copies{
 		Ring: ring, Device: device, Task: string(task), Good: max(0, sum.Items-sum.Missing-sum.Outdated),
 		Missing: sum.Missing, Outdated: sum.Outdated, Damaged: sum.Damaged, Unknown: sum.Unknown, Oldest: int64(sum.Oldest),
