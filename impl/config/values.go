@@ -210,3 +210,6 @@ func SplitList(v string) []string {
 	}
 	return out
 }
+
+// ClusterAddress is the prometheus_bind_ip that stands for a machine's address in its managed cluster. Elsewhere it counts as not set.
+const ClusterAddress = "cluster"

@@ -1,10 +1,13 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"net"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -41,22 +44,29 @@ type Group struct {
 	Console        func(ConsoleEnv) (Console, error)
 	ConsoleAddress string
 	// Between, if not nil, wraps the handler that each filter passes its requests to.
-	Between   func(h *host.Host, kind Kind, next web.Handler) web.Handler
+	Between func(h *host.Host, kind Kind, next web.Handler) web.Handler
+	// ClusterIP and Agent are set on a machine of a managed cluster: its address there, and the source of its agent's metrics.
+	ClusterIP string
+	Agent     prom.AgentFunc
 	dryRun    *DryRunResult // non-nil during DryRun
 	mu        sync.Mutex
-	endpoints map[string]*metricsEndpoint // by address
+	endpoints []*metricsEndpoint
 }
 
 func (g *Group) instrument(h *host.Host, own *config.Section, kind Kind, sw *config.Swift, common *event.Sink) *instrumented {
 	o := &instrumented{}
 	var p *prom.Metrics
 	serverIP, serverPort := ListensAt(kind, own)
-	ip := own.String("prometheus_bind_ip", serverIP)
+	chosen := own.String("prometheus_bind_ip", "")
+	if chosen == config.ClusterAddress {
+		chosen = g.ClusterIP
+	}
+	ip := cmp.Or(chosen, serverIP)
 	if port := own.Int("prometheus_port", 0, 0, 65535); port > 0 {
 		if kind.IsServer() && port == serverPort && ip == serverIP {
 			own.Fail("prometheus_port", "must differ from bind_port")
 		}
-		o.prometheus = g.endpoint(h, readListenConfig(own, ip, port))
+		o.prometheus = g.endpoint(h, readListenConfig(own, ip, port), scopeOf(ip, chosen != ""))
 		p = o.prometheus.metrics
 	}
 	o.metrics = metrics.New(string(kind), h.Net, sw.Policies, common, p)
@@ -107,6 +117,7 @@ func (o *instrumented) once(ctx context.Context) error {
 type metricsEndpoint struct {
 	metrics *prom.Metrics
 	at      listenConfig
+	scope   scope
 	net     host.Net
 	http    *web.Server
 	log     *slog.Logger
@@ -116,18 +127,45 @@ type metricsEndpoint struct {
 	ended   chan struct{}
 }
 
-func (g *Group) endpoint(h *host.Host, at listenConfig) *metricsEndpoint {
+// scope is the kind of address on which a daemon asks to serve metrics. A listener on all addresses excludes any other
+// on its port, so these daemons share one, whose address is that with the highest scope.
+type scope int
+
+const (
+	allByDefault scope = iota // as on a proxy. It yields to a storage server's address, because metrics have no authentication.
+	oneAddress
+	allByChoice
+)
+
+func scopeOf(ip string, isChosen bool) scope {
+	if addr, err := netip.ParseAddr(ip); ip != "" && (err != nil || !addr.IsUnspecified()) {
+		return oneAddress
+	} else if isChosen {
+		return allByChoice
+	}
+	return allByDefault
+}
+
+// endpoint returns the endpoint for an address. The order in which daemons ask does not matter, as long as none runs yet.
+func (g *Group) endpoint(h *host.Host, at listenConfig, scope scope) *metricsEndpoint {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	s := g.endpoints[at.addr()]
-	if s == nil {
-		at.timeout = 0
-		s = &metricsEndpoint{metrics: prom.New(h.Clock.Now), at: at, net: h.Net, log: h.Log}
+	at.timeout = 0
+	i := slices.IndexFunc(g.endpoints, func(s *metricsEndpoint) bool {
+		return s.at.port == at.port && (s.at.ip == at.ip || s.scope != oneAddress || scope != oneAddress)
+	})
+	if i < 0 {
+		s := &metricsEndpoint{metrics: prom.New(h.Clock.Now), at: at, scope: scope, net: h.Net, log: h.Log}
+		s.metrics.Agent = g.Agent
 		s.http = web.NewServer(s.metrics.Handler(), web.ServerConfig{Clock: h.Clock, Log: h.Log})
-		if g.endpoints == nil {
-			g.endpoints = map[string]*metricsEndpoint{}
-		}
-		g.endpoints[at.addr()] = s
+		g.endpoints = append(g.endpoints, s)
+		return s
+	}
+	s := g.endpoints[i]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if scope > s.scope && s.users == 0 {
+		s.at, s.scope = at, scope
 	}
 	return s
 }

@@ -6,6 +6,7 @@ import (
 
 	"apus/impl/cluster/agent"
 	"apus/impl/host"
+	"apus/impl/telemetry/metrics/prom"
 )
 
 const (
@@ -44,5 +45,7 @@ func (g *Group) Follow(ctx context.Context, h *host.Host, dir agent.Dir) error {
 			}
 		}
 	}
+	g.Shared.ClusterIP = dir.IP(fsys)
+	g.Shared.Agent = func(ctx context.Context) *prom.Agent { return dir.Metrics(ctx, h) }
 	return g.AddNode(h, string(dir))
 }

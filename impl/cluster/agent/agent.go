@@ -23,6 +23,7 @@
 //	POST /join            requires a token
 //	POST /standing        tells a machine why it is refused
 //	POST /console         requires a secret that only the servers of the same machine can read
+//	POST /metrics         requires that secret too
 package agent
 
 import (
@@ -90,7 +91,11 @@ type Agent struct {
 		failure error
 		// abstains says why the agent takes no part in the consensus, and standing why the others refuse it.
 		abstains, standing error
-		waiting            string
+		// waiting says why the reconciler takes no step, and waitingFor runs since it began to wait.
+		waiting    string
+		waitingFor host.Stopwatch
+		// unreachable has the members to which the last message of the consensus has failed.
+		unreachable map[uint64]bool
 	}
 }
 
@@ -152,7 +157,7 @@ func (a *Agent) open() (err error) {
 	if err != nil {
 		return err
 	}
-	a.mu.changed = make(chan struct{})
+	a.mu.changed, a.mu.unreachable = make(chan struct{}), map[uint64]bool{}
 	a.consensus = consensus.New(a.host, consensus.Config{
 		ID: a.self.ID, File: dir.file(raftFile), Send: a.send, Admit: a.admitMessage,
 		Contradicts: a.contradicts, Commit: a.commit, Members: a.members,
@@ -279,7 +284,9 @@ func (a *Agent) send(ctx context.Context, to uint64, message consensus.Message) 
 	if n == nil {
 		return nodetls.ErrNotMember
 	}
-	return a.peers.sendRaft(ctx, n, message)
+	err := a.peers.sendRaft(ctx, n, message)
+	a.noteDelivery(to, err)
+	return err
 }
 
 // install installs the newest document, and returns it.

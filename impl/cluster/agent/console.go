@@ -31,13 +31,22 @@ func (d Dir) newConsoleSecret(fsys host.FS) (string, error) {
 }
 
 func (a *Agent) serveConsole(ctx context.Context, body []byte) (any, error) {
+	request, err := a.admitLocal(body)
+	if err != nil {
+		return nil, err
+	}
+	return a.cfg.Console(ctx, request)
+}
+
+// admitLocal returns the content of a request, if that comes from this machine's servers.
+func (a *Agent) admitLocal(body []byte) ([]byte, error) {
 	var r consoleRequest
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, err
 	} else if a.consoleSecret == "" || subtle.ConstantTimeCompare([]byte(r.Secret), []byte(a.consoleSecret)) != 1 {
 		return nil, errors.New("the request does not come from the console of this machine")
 	}
-	return a.cfg.Console(ctx, r.Request)
+	return r.Request, nil
 }
 
 // MayRead reports whether this process has the rights to use NewClient.
@@ -51,6 +60,10 @@ func (d Dir) MayRead(fsys host.FS) bool {
 
 // AskAgent passes a request to the Config.Console of this machine's agent, and decodes its result. The servers' user may call it.
 func (d Dir) AskAgent(ctx context.Context, h *host.Host, request, result any) error {
+	return d.ask(ctx, h, "/console", request, result)
+}
+
+func (d Dir) ask(ctx context.Context, h *host.Host, path string, request, result any) error {
 	self, err := d.readIdentity(h.FS)
 	if err != nil {
 		return err
@@ -63,7 +76,7 @@ func (d Dir) AskAgent(ctx context.Context, h *host.Host, request, result any) er
 	// The connection does not leave the machine.
 	local := backend.New(publicNet{h.Net, func(tls.ConnectionState) error { return nil }}, backend.Config{ConnTimeout: connTimeout, NodeTimeout: joinTimeout, Log: h.Log})
 	defer local.Close()
-	text, err := exchange(ctx, local, &backend.Request{Method: http.MethodPost, Addr: address(self.IP, JoinPort), Path: "/console"}, body)
+	text, err := exchange(ctx, local, &backend.Request{Method: http.MethodPost, Addr: address(self.IP, JoinPort), Path: path}, body)
 	if errors.As(err, new(unreachable)) {
 		return fmt.Errorf("the agent of this machine does not respond; start apus-agent (%w)", err)
 	} else if err != nil {

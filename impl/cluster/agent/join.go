@@ -92,6 +92,8 @@ func (a *Agent) routePublic(ctx context.Context, req *web.Request) *web.Response
 		return respond(a.serveJoin(ctx, body))
 	case "/console":
 		return respond(a.serveConsole(ctx, body))
+	case "/metrics":
+		return respond(a.serveMetrics(body))
 	case "/standing":
 		var claim cluster.Claim
 		err := json.Unmarshal(body, &claim)

@@ -55,6 +55,9 @@ func (a *Agent) setWaiting(why error) {
 	if isRoutine := errors.As(why, new(reconcile.Wait)); text != "" && text != a.mu.waiting && !isRoutine {
 		a.host.Log.Warn("the reconciler cannot take its next step", "error", why)
 	}
+	if a.mu.waiting == "" {
+		a.mu.waitingFor = host.StartStopwatch()
+	}
 	a.mu.waiting = text
 }
 

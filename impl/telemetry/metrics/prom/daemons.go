@@ -18,23 +18,24 @@ type daemonGauges struct {
 	usable, full, size, available *prometheus.GaugeVec // by server and device
 }
 
-func newDaemonGauges(registry *prometheus.Registry, now func() time.Time) *daemonGauges {
-	gauges := func(name, help string, labels ...string) *prometheus.GaugeVec {
-		g := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, labels)
-		registry.MustRegister(g)
-		return g
-	}
+func newGauges(registry *prometheus.Registry, name, help string, labels ...string) *prometheus.GaugeVec {
+	g := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, labels)
+	registry.MustRegister(g)
+	return g
+}
+
+func newDaemonGauges(r *prometheus.Registry, now func() time.Time) *daemonGauges {
 	return &daemonGauges{
 		now:       now,
-		start:     gauges("swift_daemon_start_timestamp_seconds", "Unix time at which the daemon started.", "server"),
-		end:       gauges("swift_pass_end_timestamp_seconds", "Unix time at which the background daemon last completed a pass.", "server"),
-		duration:  gauges("swift_pass_duration_seconds", "Duration of the last completed pass.", "server"),
-		waiting:   gauges("swift_waiting", "Items left in the queue after the last pass.", "queue"),
-		oldest:    gauges("swift_waiting_oldest_timestamp_seconds", "Unix time at which the oldest queued item became due; 0 if the queue is empty.", "queue"),
-		usable:    gauges("swift_device_usable", "Whether the device exists, and is mounted if that is required.", "server", "device"),
-		full:      gauges("swift_device_full", "Whether the device rejects writes for lack of space.", "server", "device"),
-		size:      gauges("swift_device_size_bytes", "Size of the device.", "server", "device"),
-		available: gauges("swift_device_available_bytes", "Free space on the device, including fallocate_reserve.", "server", "device"),
+		start:     newGauges(r, "swift_daemon_start_timestamp_seconds", "Unix time at which the daemon started.", "server"),
+		end:       newGauges(r, "swift_pass_end_timestamp_seconds", "Unix time at which the background daemon last completed a pass.", "server"),
+		duration:  newGauges(r, "swift_pass_duration_seconds", "Duration of the last completed pass.", "server"),
+		waiting:   newGauges(r, "swift_waiting", "Items left in the queue after the last pass.", "queue"),
+		oldest:    newGauges(r, "swift_waiting_oldest_timestamp_seconds", "Unix time at which the oldest queued item became due; 0 if the queue is empty.", "queue"),
+		usable:    newGauges(r, "swift_device_usable", "Whether the device exists, and is mounted if that is required.", "server", "device"),
+		full:      newGauges(r, "swift_device_full", "Whether the device rejects writes for lack of space.", "server", "device"),
+		size:      newGauges(r, "swift_device_size_bytes", "Size of the device.", "server", "device"),
+		available: newGauges(r, "swift_device_available_bytes", "Free space on the device, including fallocate_reserve.", "server", "device"),
 	}
 }
 
@@ -61,8 +62,8 @@ type exportedDevices struct {
 }
 
 // recordDevices replaces the exported devices of a server. An unusable device has no size
-// metrics.
-func (d *daemonGauges) recordDevices(server string, before *exportedDevices, now event.Devices) {
+// metrics. It returns the devices that are unusable or have disappeared.
+func (d *daemonGauges) recordDevices(server string, before *exportedDevices, now event.Devices) (lost []string) {
 	before.Lock()
 	defer before.Unlock()
 	present := map[string]bool{}
@@ -76,13 +77,16 @@ func (d *daemonGauges) recordDevices(server string, before *exportedDevices, now
 			continue
 		}
 		d.forget(server, one.Name, d.full, d.size, d.available)
+		lost = append(lost, one.Name)
 	}
 	for _, one := range before.devices {
 		if !present[one.Name] {
 			d.forget(server, one.Name, d.usable, d.full, d.size, d.available)
+			lost = append(lost, one.Name)
 		}
 	}
 	before.devices = now
+	return lost
 }
 
 func (*daemonGauges) forget(server, device string, gauges ...*prometheus.GaugeVec) {

@@ -31,6 +31,13 @@
 //	swift_statsd_lost_total                                      metrics that could not be sent to log_statsd_host
 //	swift_assertion_failures_total                               bugs that the process has noticed in itself
 //
+// A machine of a managed cluster adds those of its [Agent], the last two only if that is the leader:
+//
+//	swift_cluster_agent_up, swift_cluster_agent_failing
+//	swift_cluster_has_leader, swift_cluster_is_leader
+//	swift_cluster_machine_up{machine}                            1: its agent responds to the leader
+//	swift_cluster_reconciler_waiting_seconds                     0: the reconciler does not wait
+//
 // No label contains client-chosen text. Methods are Swift's or BAD_METHOD, and statuses have
 // three digits. Other labels have at most maxSeries values; further values are reported as
 // "other".
@@ -62,6 +69,9 @@ const queued, sent = "queued", "sent"
 // Metrics holds the metrics of the daemons that share one scrape address. It is safe for
 // concurrent use.
 type Metrics struct {
+	// Agent, if not nil, is called at each scrape. Set it before Handler is used.
+	Agent AgentFunc
+
 	registry *prometheus.Registry
 
 	requests, bytes, backends, async, events *prometheus.CounterVec
@@ -118,16 +128,12 @@ func New(now func() time.Time) *Metrics {
 	m.events = counters("swift_events_total", "Other events by name.", "scope", "name")
 	m.timing = prometheus.NewSummaryVec(prometheus.SummaryOpts{Name: "swift_timing_seconds", Help: "Other durations by name."}, []string{"scope", "name"})
 	m.registry.MustRegister(m.timing)
-	m.copies = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "swift_copies", Help: "Items on a device, by the state of their replicas.",
-	}, []string{"ring", "device", "state"})
-	m.unknown = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "swift_copies_unknown_partitions", Help: "Partitions whose replica state is not fully known.",
-	}, []string{"ring", "device", "task"})
-	m.oldestCheck = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "swift_copies_looked_at_seconds", Help: "Unix time of the oldest replication or audit check on the device; 0 means never checked.",
-	}, []string{"ring", "device", "task"})
-	m.registry.MustRegister(m.copies, m.unknown, m.oldestCheck)
+	m.copies = newGauges(m.registry, "swift_copies", "Items on a device, by the state of their replicas.",
+		"ring", "device", "state")
+	m.unknown = newGauges(m.registry, "swift_copies_unknown_partitions", "Partitions whose replica state is not fully known.",
+		"ring", "device", "task")
+	m.oldestCheck = newGauges(m.registry, "swift_copies_looked_at_seconds", "Unix time of the oldest replication or audit check on the device; 0 means never checked.",
+		"ring", "device", "task")
 	m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "swift_assertion_failures_total", Help: "Internal invariants that the process has found broken.",
 	}, func() float64 { return float64(assert.Failures()) }))
@@ -166,7 +172,7 @@ func (m *Metrics) Sink(daemon string) *event.Sink {
 		NodeError: func(e event.NodeError) { m.nodeErrors.WithLabelValues(e.Node).Inc() },
 		Pass:      func(e event.Pass) { m.daemons.recordPass(daemon, e) },
 		Waiting:   m.daemons.recordQueue,
-		Devices:   func(e event.Devices) { m.daemons.recordDevices(daemon, previous, e) },
+		Devices:   func(e event.Devices) { m.forgetCopies(m.daemons.recordDevices(daemon, previous, e)) },
 		Timing: func(e event.Timing) {
 			m.timing.WithLabelValues(m.eventLabels(cmp.Or(e.Scope, daemon), e.Name)...).Observe(e.Duration.Seconds())
 		},
@@ -192,6 +198,15 @@ func (m *Metrics) recordCopies(e event.Copies) {
 	}
 	m.unknown.WithLabelValues(e.Ring, e.Device, e.Task).Set(float64(e.Unknown))
 	m.oldestCheck.WithLabelValues(e.Ring, e.Device, e.Task).Set(float64(e.Oldest))
+}
+
+// forgetCopies drops the last results of devices that no daemon checks any more. They could keep an alert firing.
+func (m *Metrics) forgetCopies(devices []string) {
+	for _, name := range devices {
+		for _, g := range []*prometheus.GaugeVec{m.copies, m.unknown, m.oldestCheck} {
+			g.DeletePartialMatch(prometheus.Labels{"device": name})
+		}
+	}
 }
 
 func (m *Metrics) recordRequest(e event.Request) {
@@ -243,14 +258,18 @@ func (m *Metrics) eventLabels(scope, name string) []string {
 
 // Handler returns the handler for GET /metrics.
 func (m *Metrics) Handler() web.Handler {
-	return web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
+	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 		switch {
 		case req.Path != "/metrics":
 			return web.NewResponse(http.StatusNotFound)
 		case req.Method != http.MethodGet && req.Method != http.MethodHead:
 			return web.NewResponse(http.StatusMethodNotAllowed)
 		}
-		families, err := m.registry.Gather()
+		all := prometheus.Gatherers{m.registry}
+		if m.Agent != nil {
+			all = append(all, m.Agent(ctx).registry())
+		}
+		families, err := all.Gather()
 		if err != nil {
 			return web.Plain(http.StatusInternalServerError, "%v", err)
 		}
