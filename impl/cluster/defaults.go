@@ -20,7 +20,7 @@ const (
 	AdminUser    = "admin"
 )
 
-// NewSpec returns the spec of a cluster without machines: one replicated policy, which is strong if it can be, both APIs, all daemons and mutual TLS.
+// NewSpec returns the spec of a cluster without machines: one replicated policy, which is strong if it can be, both APIs, all daemons, metrics and mutual TLS.
 func NewSpec(partPower, replicas int, adminKey string, now time.Time) (Spec, error) {
 	ca, err := NewAuthority(now)
 	s := Spec{CA: ca, MinNodes: replicas, WeightPerGiB: 1, StepInterval: DefaultStepInterval, Files: map[string]string{
@@ -34,6 +34,7 @@ func NewSpec(partPower, replicas int, adminKey string, now time.Time) (Spec, err
 	if replicas >= minStrongReplicas {
 		s.Files[SwiftConf] += "consistency = strong\n"
 	}
+	s.SetMetricsPort(DefaultMetricsPort)
 	return s, err
 }
 
@@ -107,6 +108,7 @@ func defaultProxy(adminKey string) string {
 	// Fernet tokens are valid on every proxy, without memcached.
 	f = f.set(authSection, "fernet_key_first", randomKey(base64.URLEncoding)).set(authSection, "active_fernet_key_id", "first")
 	f = f.set(authSection, "access_key_account", AdminAccount).set(authSection, adminOption, adminKey+" .admin .reseller_admin")
+	f = f.set("filter:healthcheck", "check_storage", "true")
 	return f.set("filter:iam", "secrets", randomKey(base64.StdEncoding)).String()
 }
 
@@ -127,7 +129,9 @@ func internalPipeline(extra ...string) string {
 	return f.set("app:proxy-server", "allow_account_management", "true").String()
 }
 
-func defaultReconciler() string { return section("container-reconciler") + internalPipeline() }
+func defaultReconciler() string {
+	return section("DEFAULT") + section("container-reconciler") + internalPipeline()
+}
 
 func defaultServer(server string) string {
 	text := section("DEFAULT", fmt.Sprint("bind_port = ", defaultPort(server))) + pipeline(server, "healthcheck", "recon")

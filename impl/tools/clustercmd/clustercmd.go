@@ -71,6 +71,7 @@ func commands() []command {
 		{"add-policy", "NAME", "Add a replicated or erasure-coded storage policy", 1, 1, (*session).policyCommand},
 		{"config", "[FILE]", "List the configuration files, or print one", 0, 1, (*session).configCommand},
 		{"set", "FILE SECTION KEY=VALUE...", "Change options on every machine; an empty value removes one", 3, -1, (*session).setCommand},
+		{"prometheus", "", "Print the Prometheus configuration for the cluster, or turn its metrics on or off", 0, 0, (*session).prometheusCommand},
 		{"pause", "", "Keep the reconciler from changing the rings", 0, 0, (*session).pauseCommand},
 		{"resume", "", "Let the reconciler go on, or change its pace", 0, 0, (*session).resumeCommand},
 		{"adopt", "[BUILDERS]", "Take over a cluster that was set up by hand, from a directory with its builder files", 0, 1, (*session).adoptCommand},

@@ -190,6 +190,9 @@ func (o initOptions) document(adminKey string, now time.Time) (*cluster.Document
 	}
 	spec, err := cluster.NewSpec(o.power, o.replicas, adminKey, now)
 	spec.MinNodes = cmp.Or(o.machines, spec.MinNodes)
+	if o.port == cluster.DefaultMetricsPort {
+		spec.SetMetricsPort(o.port + 1)
+	}
 	return &cluster.Document{Spec: spec}, errors.Join(err, spec.Set("proxy-server.conf", "DEFAULT", "bind_port", strconv.Itoa(o.port)))
 }
 

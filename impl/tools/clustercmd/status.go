@@ -141,6 +141,8 @@ func (s *session) gather(ctx context.Context, c *agent.Client) *Status {
 	st.addMachines(doc, statuses, failures)
 	if doc.Upgrading() && !doc.Released {
 		st.Upgrade = &upgrade{doc.NextStage(), agent.AwaitedByUpgrade(doc, statuses)}
+	} else if doc.LacksMetrics() {
+		st.Warnings = append(st.Warnings, metricsAreOff+", and --disable ends this warning")
 	}
 	if doc.Built() {
 		age := time.Duration(0)
