@@ -1,6 +1,7 @@
 package monitoring
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -34,6 +35,9 @@ func exportedMetrics(t *testing.T) map[string][]string {
 	t.Helper()
 	filtertest.TrackBodies(t)
 	m := prom.New(time.Now)
+	m.Agent = func(context.Context) *prom.Agent {
+		return &prom.Agent{Up: true, Leader: &prom.Leader{Machines: map[string]bool{"a": true}}}
+	}
 	s := m.Sink("proxy-server")
 	s.EmitRequest(event.Request{Server: "proxy-server", Method: "GET", Path: "/v1/a/c/o", FirstByte: 1, BytesOut: 1})
 	s.EmitBackend(event.Backend{})

@@ -67,4 +67,60 @@ tests:
         alertname: SwiftCopiesShort
         exp_alerts:
           - exp_labels: {severity: ticket, ring: object}
-            exp_annotations: {summary: 2 replicas in the object ring are missing or out of date}
+            exp_annotations: {summary: replicas in the object ring are missing or out of date; its devices report 2}
+
+  - name: the agents of a managed cluster; c dies, the agent of b stops, and a loses its leadership
+    interval: 1m
+    input_series:
+      - {series: 'swift_cluster_machine_up{instance="a", machine="b"}', values: '1x19 stale'}
+      - {series: 'swift_cluster_machine_up{instance="a", machine="c"}', values: '1x9 0x9 stale'}
+      - {series: 'swift_cluster_agent_up{instance="a"}', values: '1x30'}
+      - {series: 'swift_cluster_agent_up{instance="b"}', values: '1x19 0x10'}
+      - {series: 'swift_cluster_has_leader{instance="a"}', values: '1x19 0x10'}
+      - {series: 'swift_cluster_has_leader{instance="d"}', values: '0x30'}
+      - {series: 'swift_cluster_agent_failing{instance="a"}', values: '0x30'}
+      - {series: 'swift_cluster_agent_failing{instance="d"}', values: '1x30'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: SwiftMachineDown}
+      - eval_time: 18m
+        alertname: SwiftMachineDown
+        exp_alerts:
+          - exp_labels: {severity: ticket, machine: c}
+            exp_annotations: {summary: the agent of c does not respond to the leader}
+      - eval_time: 18m
+        alertname: SwiftAgentFailing
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: d}
+            exp_annotations: {summary: "the agent of d is excluded from the cluster, or cannot install its files"}
+      - {eval_time: 18m, alertname: SwiftNoLeader}
+      - eval_time: 28m
+        alertname: SwiftNoLeader
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: "the agents have no leader, so the cluster cannot be changed"}
+      - eval_time: 28m
+        alertname: SwiftAgentDown
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: b}
+            exp_annotations: {summary: "the servers of b run, but its agent does not respond"}
+
+  - name: a reconciler that waits, and a machine that joins after 10 hours
+    interval: 3m
+    input_series:
+      - {series: 'swift_cluster_reconciler_waiting_seconds{instance="a"}', values: '0+180x520'}
+      - {series: 'up{job="swift", instance="a"}', values: '1x520'}
+      - {series: 'swift_cluster_machine_up{instance="a", machine="a"}', values: '1x520'}
+      - {series: 'swift_cluster_machine_up{instance="a", machine="b"}', values: '_x200 1x320'}
+    alert_rule_test:
+      - {eval_time: 23h, alertname: SwiftReconcilerStuck}
+      - eval_time: 25h
+        alertname: SwiftReconcilerStuck
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: the reconciler has waited for 1d 1h 0m 0s}
+      - {eval_time: 9h, alertname: SwiftMachineNotScraped}
+      - eval_time: 12h
+        alertname: SwiftMachineNotScraped
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: Prometheus does not scrape 1 of the cluster's machines}

@@ -89,7 +89,7 @@ groups:
         for: 6h
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} replicas in the {{ $labels.ring }} ring are missing or out of date"
+          summary: "replicas in the {{ $labels.ring }} ring are missing or out of date; its devices report {{ $value }}"
 
       - alert: SwiftCopiesDamaged
         expr: sum by (instance, ring, device) (swift_copies{state="damaged"}) > 0
@@ -116,3 +116,48 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} cannot send its metrics to statsd"
+
+  # The agents of a managed cluster. Serving data does not depend on them, so none of these is a page.
+  - name: apus-cluster
+    rules:
+      - alert: SwiftMachineDown
+        expr: max by (machine) (swift_cluster_machine_up) == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the agent of {{ $labels.machine }} does not respond to the leader"
+
+      - alert: SwiftAgentDown
+        expr: swift_cluster_agent_up == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the servers of {{ $labels.instance }} run, but its agent does not respond"
+
+      - alert: SwiftAgentFailing
+        expr: swift_cluster_agent_failing == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the agent of {{ $labels.instance }} is excluded from the cluster, or cannot install its files"
+
+      - alert: SwiftNoLeader
+        expr: max(swift_cluster_has_leader) == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the agents have no leader, so the cluster cannot be changed"
+
+      - alert: SwiftReconcilerStuck
+        expr: max(swift_cluster_reconciler_waiting_seconds) > 86400
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the reconciler has waited for {{ $value | humanizeDuration }}"
+
+      - alert: SwiftMachineNotScraped
+        expr: count(max by (machine) (swift_cluster_machine_up) == 1) - count(up{job="swift"}) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "Prometheus does not scrape {{ $value }} of the cluster's machines"
