@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,7 +26,7 @@ func TestAlert(t *testing.T) {
 	startAIO(t, dir).stop(t)
 	targets := exportMetrics(t, dir)
 	startAIO(t, dir)
-	p := startPrometheus(t, targets)
+	p := startPrometheus(t, "rule_files: [alerts.yml]\nscrape_configs:\n- job_name: swift\n  static_configs: [{targets: ['"+strings.Join(targets, "', '")+"']}]\n")
 	p.await(t, "all daemons are scraped", func() bool { return p.query(t, `sum(up{job="swift"})`) == fmt.Sprint(len(targets)) })
 	p.await(t, "all devices are usable", func() bool { return p.query(t, `sum(swift_device_usable{server="object-server"})`) == "4" })
 	alert := "SwiftDeviceUnusable " + targets[1] + " d2"
@@ -44,6 +45,43 @@ func TestAlert(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.await(t, alert+" resolves", func() bool { return !strings.Contains(p.firing(t), alert) })
+}
+
+// TestAlertsOfManagedCluster monitors a new cluster with the configuration that it prints, and kills a machine and then an agent.
+func TestAlertsOfManagedCluster(t *testing.T) {
+	if os.Getenv("APUS_PROMETHEUS") == "" {
+		t.Skip("run by make monitoring")
+	}
+	m := startManaged(t)
+	p := startPrometheus(t, m.run(1, "prometheus"))
+	// Requests may fail or be slow while a machine dies, and a busy host adds to that.
+	incidental := regexp.MustCompile(`(?m)^Swift(Requests|NodeErrors|DeviceNearlyFull).*\n`)
+	awaitAlerts := func(want ...string) {
+		t.Helper()
+		p.await(t, fmt.Sprintf("exactly %q fire", want), func() bool {
+			got := slices.Collect(strings.Lines(incidental.ReplaceAllString(p.firing(t), "")))
+			slices.Sort(got)
+			return slices.EqualFunc(got, want, func(line, alert string) bool { return strings.TrimSpace(line) == alert })
+		})
+	}
+	p.await(t, "the object has three copies", func() bool { return p.query(t, `sum(swift_copies{ring="object", state="good"})`) == "3" })
+	p.await(t, "the leader reports three machines", func() bool { return p.query(t, `sum(swift_cluster_machine_up)`) == "3" })
+	awaitAlerts()
+
+	for _, cmd := range []*exec.Cmd{m.agents[3], m.servers[3]} {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	}
+	short := []string{"SwiftCopiesShort account", "SwiftCopiesShort container", "SwiftCopiesShort object"}
+	awaitAlerts(append(short, "SwiftDaemonDown s3", "SwiftMachineDown s3")...)
+	m.awaitHealthcheck(1, http.StatusOK)
+	m.stop(m.agents[2])
+	awaitAlerts(slices.Concat([]string{"SwiftAgentDown s2"}, short, []string{"SwiftDaemonDown s3", "SwiftNoLeader"})...)
+	m.checkData(1, 2)
+
+	m.startAgent(2)
+	m.boot(3)
+	awaitAlerts()
 }
 
 // exportMetrics sets a prometheus_port for each node and the proxy of a cluster, as an
@@ -74,9 +112,9 @@ func exportMetrics(t *testing.T, dir string) (targets []string) {
 // prometheus is the base URL of a running Prometheus.
 type prometheus string
 
-// startPrometheus starts a Prometheus that scrapes every second, with the alerts' "for"
+// startPrometheus starts a Prometheus that scrapes every few seconds, with the alerts' "for"
 // durations shortened from minutes and hours to seconds.
-func startPrometheus(t *testing.T, targets []string) prometheus {
+func startPrometheus(t *testing.T, config string) prometheus {
 	t.Helper()
 	dir := t.TempDir()
 	rules, err := os.ReadFile("../../docs/monitoring/alerts.yml")
@@ -84,9 +122,8 @@ func startPrometheus(t *testing.T, targets []string) prometheus {
 		t.Fatal(err)
 	}
 	for name, text := range map[string]string{
-		"alerts.yml": regexp.MustCompile(`for: (\d+)[mh]`).ReplaceAllString(string(rules), "for: ${1}s"),
-		"prometheus.yml": "global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [alerts.yml]\nscrape_configs:\n" +
-			"- job_name: swift\n  static_configs: [{targets: ['" + strings.Join(targets, "', '") + "']}]\n",
+		"alerts.yml":     regexp.MustCompile(`for: (\d+)[mh]`).ReplaceAllString(string(rules), "for: ${1}s"),
+		"prometheus.yml": "global: {scrape_interval: 1s, evaluation_interval: 1s}\n" + strings.ReplaceAll(config, "scrape_interval: 15s", "scrape_interval: 4s"),
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -139,14 +176,14 @@ func (p prometheus) query(t *testing.T, expr string) string {
 	return fmt.Sprint(result.Data.Result[0].Value[1])
 }
 
-// firing lists the firing alerts, one per line: name, instance, device.
+// firing lists the firing alerts, one per line: name, then instance, machine or ring, then device.
 func (p prometheus) firing(t *testing.T) string {
 	t.Helper()
 	var result struct {
 		Data struct {
 			Alerts []struct {
 				State  string
-				Labels struct{ Alertname, Instance, Device string }
+				Labels struct{ Alertname, Instance, Device, Machine, Ring string }
 			}
 		}
 	}
@@ -154,7 +191,7 @@ func (p prometheus) firing(t *testing.T) string {
 	var b strings.Builder
 	for _, a := range result.Data.Alerts {
 		if a.State == "firing" {
-			fmt.Fprintln(&b, a.Labels.Alertname, a.Labels.Instance, a.Labels.Device)
+			fmt.Fprintln(&b, a.Labels.Alertname, a.Labels.Instance+a.Labels.Machine+a.Labels.Ring, a.Labels.Device)
 		}
 	}
 	return b.String()

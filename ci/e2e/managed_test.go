@@ -3,6 +3,7 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -116,6 +117,25 @@ func (m *managed) client(n int) *aio {
 	}}
 }
 
+// get returns the status and the body of a response from a port of machine n.
+func (m *managed) get(n, port int, path string) (int, string) {
+	resp, err := http.Get(fmt.Sprint("http://", m.network, n, ":", port, path))
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body) // the caller checks it
+	return resp.StatusCode, string(body)
+}
+
+func (m *managed) awaitHealthcheck(n, want int) {
+	m.t.Helper()
+	require.EventuallyWithT(m.t, func(t *assert.CollectT) {
+		status, body := m.get(n, m.port, "/healthcheck")
+		assert.Equal(t, want, status, body)
+	}, time.Minute, 100*time.Millisecond)
+}
+
 func startManaged(t *testing.T) *managed {
 	m := newManaged(t)
 	m.found()
@@ -156,6 +176,10 @@ func TestManagedCluster(t *testing.T) {
 		_, err := http.Get(fmt.Sprintf("http://%s1:%d/healthcheck", m.network, port))
 		require.Error(t, err, "port %d responds to a stranger", port)
 	}
+	_, metrics := m.get(2, 9620, "/metrics")
+	for _, text := range []string{`server="proxy-server"`, `server="object-server"`, `server="container-replicator"`, "swift_cluster_agent_up 1"} {
+		require.Contains(t, metrics, text)
+	}
 	m.checkMistakes()
 
 	m.run(2, "add-policy", "archive", "--erasure-coding", "2+1", "--yes")
@@ -189,6 +213,8 @@ func (m *managed) checkLockOut() {
 	other := leader%3 + 1
 	m.run(other, "lock-out", fmt.Sprint("s", leader), "--yes")
 	m.await(other, fmt.Sprintf(`s[^%d] .*leader`, leader))
+	m.awaitHealthcheck(leader, http.StatusServiceUnavailable)
+	m.awaitHealthcheck(other, http.StatusOK)
 	m.stop(m.agents[leader])
 	m.stop(m.servers[leader])
 	m.run(leader, "reset", "--force")
