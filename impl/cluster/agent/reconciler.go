@@ -72,6 +72,9 @@ func (a *Agent) setWaiting(why, repair error) {
 	if text := textOf(repair); text != "" && text != a.mu.repair {
 		a.host.Log.Warn("self-repair waits", "reason", text)
 	}
+	if a.mu.waiting == "" {
+		a.mu.waitingFor = host.StartStopwatch()
+	}
 	a.mu.waiting, a.mu.repair = textOf(why), textOf(repair)
 }
 
