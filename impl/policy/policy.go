@@ -160,6 +160,17 @@ func (s *Set) add(p *Policy) error {
 // All lists the policies by index. Do not modify.
 func (s *Set) All() []*Policy { return s.all }
 
+// Offered returns the names of the policies that a new container can have, beginning with the default.
+func (s *Set) Offered() []string {
+	names := []string{s.def.Name}
+	for _, p := range s.all {
+		if p != s.def && !p.Deprecated {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
 // Default returns the policy of containers that do not specify one.
 func (s *Set) Default() *Policy { return s.def }
 

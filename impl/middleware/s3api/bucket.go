@@ -5,7 +5,6 @@ import (
 	"encoding/xml"
 	"net/http"
 	"slices"
-	"strings"
 
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
@@ -48,11 +47,11 @@ func (h *bucketHandler) createBucket() (*web.Response, error) {
 		return nil, err
 	}
 	r := c.request(http.MethodPut, c.bucket, "")
+	if v := c.header.Get(storagePolicyHeader); v != "" {
+		r.Header.Set(storagePolicyHeader, v)
+	}
 	if err := h.applyConfiguration(r); err != nil {
 		return nil, err
-	}
-	if v := c.header.Get("X-Storage-Policy"); v != "" { // S3 has no equivalent
-		r.Header.Set("X-Storage-Policy", v)
 	}
 	if err := h.acls.applyCannedACL(r); err != nil {
 		return nil, err
@@ -86,7 +85,7 @@ func (h *bucketHandler) createBucket() (*web.Response, error) {
 	return h.createdResponse(resp), nil
 }
 
-// applyConfiguration checks the region in the optional body of CreateBucket, and adds its tags to r.
+// applyConfiguration adds the storage policy and the tags in the optional body of CreateBucket to r.
 func (h *bucketHandler) applyConfiguration(r *web.Request) error {
 	text, err := h.call.readDocument(maxTagging)
 	if err != nil || len(text) == 0 {
@@ -102,10 +101,11 @@ func (h *bucketHandler) applyConfiguration(r *web.Request) error {
 		return s3err.NotImplemented.WithMessage("Directory buckets are not supported.")
 	case region == nil && !doc.Only("Tags"), set != nil && !set.Only("Tag"):
 		return s3err.MalformedXML.New()
-	case region != nil && !h.call.signing.AcceptsRegion(strings.TrimSpace(region.Text)):
-		return s3err.InvalidLocationConstraint.New("LocationConstraint", region.Text)
-	case set == nil:
-		return nil
+	case region != nil:
+		err = h.call.applyLocation(r, region.Text)
+	}
+	if err != nil || set == nil {
+		return err
 	}
 	list, err := tags.Read(set.Children, tags.MaxPerBucket)
 	if err != nil {
@@ -145,7 +145,7 @@ func (h *bucketHandler) existingBucketResponse(wanted *web.Request) (*web.Respon
 	}
 	err = c.bucketExistsError(c.bucket)
 	if c.recreateOwnBucket && hasErrorCode(err, s3err.BucketAlreadyOwnedByYou) && h.matchesExisting(wanted, head.Header) {
-		return h.createdResponse(head), nil
+		return h.createdResponse(web.Empty(http.StatusOK)), nil
 	}
 	return nil, err
 }
@@ -154,6 +154,9 @@ func (h *bucketHandler) existingBucketResponse(wanted *web.Request) (*web.Respon
 // one.
 func (h *bucketHandler) matchesExisting(wanted *web.Request, have http.Header) bool {
 	if h.call.header.Get("X-Amz-Bucket-Object-Lock-Enabled") != "" || wanted.Header.Get(ownershipSysmeta) != "" {
+		return false
+	}
+	if name := wanted.Header.Get(storagePolicyHeader); name != "" && !h.call.isSamePolicy(name, have.Get(storagePolicyHeader)) {
 		return false
 	}
 	if list := chunks.Join(wanted.Header, containerTags); list != "" && list != chunks.Join(have, containerTags) {
@@ -204,7 +207,7 @@ type locationConstraint struct {
 	Region  string   `xml:",chardata"`
 }
 
-// getBucketLocation returns the region, which is empty for us-east-1.
+// getBucketLocation returns the region, which is empty for us-east-1. It omits the storage policy, because SDKs sign with the result.
 func (h *bucketHandler) getBucketLocation() (*web.Response, error) {
 	c := h.call
 	if err := c.checkBucket(); err != nil {

@@ -105,7 +105,6 @@ func TestTranslateHeaders(t *testing.T) {
 	}
 }
 
-// Swift's header is the only way to choose the storage policy of a bucket.
 func TestBucketStoragePolicy(t *testing.T) {
 	w := newWorld(t, "")
 	policy := ""

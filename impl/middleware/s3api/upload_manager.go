@@ -72,7 +72,7 @@ func (m *uploadManager) ensureSegmentsContainer(bucket *info.ContainerInfo) erro
 	case hasErrorCode(err, s3err.NoSuchBucket):
 		r.Method = http.MethodPut
 		if name := c.policyName(bucket.PolicyIndex); name != "" {
-			r.Header.Set("X-Storage-Policy", name)
+			r.Header.Set(storagePolicyHeader, name)
 		}
 	case err == nil && c.policies.IsStrong(bucket.PolicyIndex) && !c.policies.IsStrong(have.PolicyIndex):
 		return s3err.InvalidBucketState.WithMessage("The bucket is strongly consistent, but its container for parts, %s, is in the storage policy %s, which is not. "+
