@@ -1,6 +1,7 @@
 package console
 
 import (
+	"html"
 	"net/http"
 	"strconv"
 	"strings"
@@ -25,6 +26,7 @@ type bucketRow struct {
 type usage struct {
 	Known                 bool
 	Objects, Bytes, Quota int64
+	StoragePolicy         string
 }
 
 func readUsage(swift swiftClient, bucket string) usage {
@@ -39,7 +41,7 @@ func readUsage(swift swiftClient, bucket string) usage {
 	parts, _ := swift(http.MethodHead, bucket+multipart.ContainerSuffix) // most buckets have none
 	return usage{
 		Known: true, Objects: number(h, "X-Container-Object-Count"), Bytes: number(h, "X-Container-Bytes-Used") + number(parts, "X-Container-Bytes-Used"),
-		Quota: number(h, "X-Container-Meta-Quota-Bytes"),
+		Quota: number(h, "X-Container-Meta-Quota-Bytes"), StoragePolicy: h.Get("X-Storage-Policy"),
 	}
 }
 
@@ -51,6 +53,11 @@ func (v *visit) bucketsPage() (*web.Response, error) {
 		Search            string `xml:"-"`
 		Paged             bool   `xml:"-"`
 		Problem           error  `xml:"-"`
+		// StoragePolicies is empty if the cluster has only one.
+		StoragePolicies []string `xml:"-"`
+	}
+	if len(v.env.Policies.All()) > 1 {
+		data.StoragePolicies = v.env.Policies.Offered()
 	}
 	data.Search, data.Paged = v.param("search"), v.param("token") != ""
 	_, data.Problem = v.s3(s3Request{method: http.MethodGet, query: []string{"max-buckets", pageSize, "prefix", data.Search, "continuation-token", v.param("token")}}, &data)
@@ -71,9 +78,15 @@ func (v *visit) bucketsPage() (*web.Response, error) {
 func (v *visit) createBucket() (*web.Response, error) {
 	name := strings.TrimSpace(v.param("bucket"))
 	v.params.Set("bucket", name)
-	_, err := v.s3(s3Request{method: http.MethodPut, bucket: name, header: []string{"X-Amz-Bucket-Object-Lock-Enabled", v.param("lock")}}, nil)
+	r := s3Request{method: http.MethodPut, bucket: name, header: []string{"X-Amz-Bucket-Object-Lock-Enabled", v.param("lock")}}
+	if policy := v.param("storage_policy"); policy != "" {
+		r.document = "<CreateBucketConfiguration><LocationConstraint>:" + html.EscapeString(policy) + "</LocationConstraint></CreateBucketConfiguration>"
+	}
+	_, err := v.s3(r, nil)
 	if iamapi.HasCode(err, "InvalidBucketName") {
 		return nil, refusal(http.StatusBadRequest, "A bucket's name has 3 to 63 lower-case letters, digits, dots and hyphens, and begins and ends with a letter or digit.")
+	} else if iamapi.HasCode(err, "InvalidLocationConstraint") {
+		return nil, refusal(http.StatusBadRequest, "The cluster does not offer that storage policy. Choose one of: "+strings.Join(v.env.Policies.Offered(), ", ")+".")
 	} else if err != nil {
 		return nil, err
 	}

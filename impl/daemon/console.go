@@ -3,17 +3,18 @@ package daemon
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/middleware"
+	"apus/impl/policy"
 	"apus/impl/web"
 )
 
@@ -69,6 +70,7 @@ type ConsoleEnv struct {
 	Host     *host.Host
 	Options  ConsoleOptions
 	SwiftDir string
+	Policies *policy.Set
 	// Proxy serves requests as if they had arrived at the proxy's port, which Port returns.
 	Proxy web.Handler
 	Port  func() int
@@ -88,7 +90,7 @@ type Console interface {
 type consoleServer struct {
 	at   listenConfig
 	http *web.Server
-	port int
+	port atomic.Int64
 }
 
 // addConsole gives a proxy a console if it has an address for one, and returns the handler for the proxy's clients.
@@ -108,7 +110,10 @@ func (s *server) addConsole(filters []config.Part, direct, forClients web.Handle
 		opts.Fail("address", "must be [IP]:PORT, such as :8081")
 		return forClients, nil
 	}
-	env := ConsoleEnv{Host: p.host, Options: readConsoleOptions(opts), SwiftDir: p.own.SwiftDir(), Proxy: direct, Port: func() int { return s.port }, Info: p.info}
+	env := ConsoleEnv{
+		Host: p.host, Options: readConsoleOptions(opts), SwiftDir: p.own.SwiftDir(), Policies: p.swift.Policies,
+		Proxy: direct, Port: func() int { return s.port }, Info: p.info,
+	}
 	hasIAM := false
 	for _, f := range filters {
 		if hasIAM = hasIAM || f.Use == "iam"; f.Use == "s3api" {
@@ -128,34 +133,54 @@ func (s *server) addConsole(filters []config.Part, direct, forClients web.Handle
 	return console.Observe(forClients), nil
 }
 
-// startConsole starts the console, if there is one. stop ends it, and waits for that.
-func (s *server) startConsole(ctx context.Context, finish <-chan struct{}) (stop func(), err error) {
+// consoleRetryInterval is the time between attempts to open the console's port.
+const consoleRetryInterval = time.Second
+
+// startConsole starts the console, if there is one. stop ends it, and waits for that. The proxy and the other daemons
+// of its process must not depend on the console, so a port that cannot be opened is retried in the background.
+func (s *server) startConsole(ctx context.Context, finish <-chan struct{}) (stop func()) {
 	if s.console == nil {
-		return func() {}, nil
+		return func() {}
 	}
-	ln, err := s.console.at.listen(ctx, s.env.host.Net, s.env.log)
+	ln, err := s.listenForConsole()
 	if err != nil {
-		return nil, fmt.Errorf("the console's address: %w", err)
+		s.env.log.Error("cannot open the console's port; serving without the console until it is free, or address in [console] is changed", "error", err)
 	}
-	if addr, ok := ln.Addr().(*net.TCPAddr); ok {
-		s.console.port = addr.Port
-	}
-	s.env.log.Info("serving the console", "addr", ln.Addr().String())
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		waiting, stopWaiting := cancelAfterClose(ctx, finish, 0)
+		defer stopWaiting()
+		for ; err != nil; ln, err = s.listenForConsole() {
+			if host.Sleep(waiting, consoleRetryInterval) != nil {
+				return
+			}
+		}
 		if err := s.console.http.ServeUntil(ctx, ln, finish); err != nil {
 			s.env.log.Error("cannot serve the console", "error", err)
 		}
 	}()
-	return func() { cancel(); <-done }, nil
+	return func() { cancel(); <-done }
+}
+
+// listenForConsole makes one attempt.
+func (s *server) listenForConsole() (net.Listener, error) {
+	ln, err := s.console.at.listenOnce(s.env.host.Net)
+	if err != nil {
+		return nil, err
+	}
+	if addr, ok := ln.Addr().(*net.TCPAddr); ok {
+		s.console.port.Store(int64(addr.Port))
+	}
+	s.env.log.Info("serving the console", "addr", ln.Addr().String())
+	return ln, nil
 }
 
 // ConsolePort is like Port for a proxy's console. It returns 0 if there is none.
 func (d *Daemon) ConsolePort() int {
 	if s, ok := d.worker.(*instrumented).worker.(*server); ok && s.console != nil {
-		return s.console.port
+		return int(s.console.port.Load())
 	}
 	return 0
 }

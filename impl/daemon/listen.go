@@ -55,17 +55,20 @@ func unlessStopped(ctx context.Context, err error) error {
 // listenRetryInterval is the time between attempts to listen.
 const listenRetryInterval = 100 * time.Millisecond
 
-func (l listenConfig) listen(ctx context.Context, n host.Net, log *slog.Logger) (net.Listener, error) {
-	try := func() (net.Listener, error) { return n.Listen(l.addr()) }
+func (l listenConfig) listenOnce(n host.Net) (net.Listener, error) {
 	if o, ok := n.(host.OptionListener); ok {
-		try = func() (net.Listener, error) { return o.ListenOptions(l.addr(), l.options) }
+		return o.ListenOptions(l.addr(), l.options)
 	}
+	return n.Listen(l.addr())
+}
+
+func (l listenConfig) listen(ctx context.Context, n host.Net, log *slog.Logger) (net.Listener, error) {
 	since := host.StartStopwatch()
 	fail := func(err error) (net.Listener, error) {
 		return nil, swift.E("daemon.Listen", l.addr(), swift.Other, err)
 	}
 	for warned := false; ; warned = true {
-		ln, err := try()
+		ln, err := l.listenOnce(n)
 		unresolved := errors.As(err, new(*net.DNSError))
 		switch {
 		case err == nil:

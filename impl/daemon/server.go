@@ -93,11 +93,7 @@ func (s *server) serve(ctx context.Context, ready chan<- struct{}, finish <-chan
 	if addr, ok := ln.Addr().(*net.TCPAddr); ok {
 		s.port = addr.Port
 	}
-	stopConsole, err := s.startConsole(ctx, finish)
-	if err != nil {
-		return errors.Join(unlessStopped(ctx, err), ln.Close())
-	}
-	defer stopConsole()
+	defer s.startConsole(ctx, finish)()
 	close(ready)
 	s.env.log.Info("listening", "addr", ln.Addr().String())
 	return s.http.ServeUntil(ctx, ln, finish)
