@@ -77,7 +77,7 @@ func (c *managed) backUpData() {
 func (c *managed) restoreConfiguration() {
 	first, safe := c.stores[0], c.t.TempDir()
 	first.settle()
-	c.follow("recovery.md", "Back up the configuration", func(r *reader) { r.steps(1, 2) })
+	c.follow("recovery.md", "Back up the configuration", func(r *reader) { r.steps(1) })
 	command(c.t, "cp", "-r", first.path("root/backup"), safe)
 
 	c.follow("recovery.md", "Restoring the configuration", func(r *reader) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unsafe"
 
+	"apus/cmd/internal/usercmd"
 	"apus/cmd/version"
 	"apus/impl/client/iamapi"
 	"apus/impl/cluster"
@@ -47,9 +48,11 @@ func (thisMachine) Stop(ctx context.Context, dir string, servers bool) error {
 }
 
 // localProxy is usercmd.Environment.Local.
-func localProxy() (endpoint string, keys iamapi.Credentials, err error) {
-	endpoint, secret, err := agent.Dir(cluster.DefaultDir).Proxy(real.FS{})
-	return endpoint, iamapi.Credentials{AccessKeyID: cluster.AdminAccount + ":" + cluster.AdminUser, SecretAccessKey: secret}, err
+func localProxy() (usercmd.Proxy, error) {
+	const dir = agent.Dir(cluster.DefaultDir)
+	endpoint, secret, err := dir.Proxy(real.FS{})
+	keys := iamapi.Credentials{AccessKeyID: cluster.AdminAccount + ":" + cluster.AdminUser, SecretAccessKey: secret}
+	return usercmd.Proxy{Endpoint: endpoint, Keys: keys, Certificate: dir.ProxyCertificate(real.FS{})}, err
 }
 
 // hasUnits reports whether systemd runs, and has the units for a directory.

@@ -12,12 +12,14 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
 	"apus/impl/host"
 	"apus/impl/host/real/service"
+	"apus/impl/lib/usertext"
 	"apus/impl/tools/clustercmd"
 )
 
@@ -27,7 +29,10 @@ import (
 // agentUser is the user that the package creates for the agent.
 const agentUser = "apus-agent"
 
-var _ clustercmd.Separator = thisMachine{}
+var (
+	_ clustercmd.Separator    = thisMachine{}
+	_ clustercmd.OwnerChecker = thisMachine{}
+)
 
 // nodeUsers holds the IDs of a managed node's users. Without an agentUser, both are the servers'.
 type nodeUsers struct{ agent, servers, group int }
@@ -62,6 +67,30 @@ func (thisMachine) Grant(dir string, names ...string) error {
 		}
 	}
 	return err
+}
+
+func (thisMachine) CheckOwner(disks []string) error {
+	if u, ok := lookupNodeUsers(); ok {
+		return u.checkOwner(disks)
+	}
+	return nil
+}
+
+// checkOwner leaves the repair to the operator, because it takes hours on full disks.
+func (u nodeUsers) checkOwner(disks []string) error {
+	var example ownedDir
+	var foreign []string
+	for _, disk := range disks {
+		dirs := dataDirs(disk)
+		if i := slices.IndexFunc(dirs, func(o ownedDir) bool { return o.uid != u.servers }); i >= 0 {
+			example, foreign = dirs[i], append(foreign, usertext.ShellWord(disk))
+		}
+	}
+	if len(foreign) == 0 {
+		return nil
+	}
+	return fmt.Errorf(`%s belongs to UID %d, and the servers run as %s, UID %d; run "chown -RH %s: %s", and repeat this command`,
+		example.path, example.uid, defaultUser, u.servers, defaultUser, strings.Join(foreign, " "))
 }
 
 // openOwnRoot opens a directory for root. It follows no link of another user, who could choose what root then changes.

@@ -36,3 +36,11 @@ func TestRootFollowsNoLinkOfTheServers(t *testing.T) {
 	require.NoError(t, syscall.Stat(conf, &st))
 	require.Equal(t, []int{u.agent, 0o640}, []int{int(st.Uid), int(st.Mode & 0o777)})
 }
+
+func TestDataOfAnotherUserIsRefused(t *testing.T) {
+	own, empty := t.TempDir(), t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(own, "objects-1"), 0o755))
+	require.NoError(t, os.Mkdir(filepath.Join(empty, "lost+found"), 0o700))
+	require.NoError(t, nodeUsers{servers: os.Geteuid()}.checkOwner([]string{own, empty}))
+	require.ErrorContains(t, nodeUsers{servers: os.Geteuid() + 1}.checkOwner([]string{own, empty}), `run "chown -RH swift: `+own+`", and`)
+}

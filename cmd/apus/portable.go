@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"apus/impl/client/iamapi"
+	"apus/cmd/internal/usercmd"
 	"apus/impl/host/real"
 )
 
@@ -28,4 +28,4 @@ func runNamedCommand() {}
 
 func hideTokens() {}
 
-func localProxy() (endpoint string, keys iamapi.Credentials, err error) { return "", keys, nil }
+func localProxy() (usercmd.Proxy, error) { return usercmd.Proxy{}, nil }

@@ -127,13 +127,18 @@ func dirsOnDevices(roots []string) (found []ownedDir) {
 		devices, _ := os.ReadDir(root) // the daemons report this error themselves
 		for _, device := range devices {
 			dir := filepath.Join(root, device.Name())
-			found = append(found, ownerOf(dir, false)...)
-			for _, name := range []string{"accounts", "containers", "objects*", "async_pending*", "tmp*", "redo_log", "update_slots", "ballast"} {
-				paths, _ := filepath.Glob(filepath.Join(escapeGlob(dir), name)) // the pattern is valid
-				for _, p := range paths {
-					found = append(found, ownerOf(p, true)...)
-				}
-			}
+			found = slices.Concat(found, ownerOf(dir, false), dataDirs(dir))
+		}
+	}
+	return found
+}
+
+// dataDirs lists the storage daemons' directories on a device.
+func dataDirs(device string) (found []ownedDir) {
+	for _, name := range []string{"accounts", "containers", "objects*", "async_pending*", "tmp*", "redo_log", "update_slots", "ballast"} {
+		paths, _ := filepath.Glob(filepath.Join(escapeGlob(device), name)) // the pattern is valid
+		for _, p := range paths {
+			found = append(found, ownerOf(p, true)...)
 		}
 	}
 	return found

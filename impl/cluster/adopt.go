@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -22,6 +23,8 @@ type Handover struct {
 	CA, Members string
 	// Epoch is that of the cluster from which the builders were exported, or 0.
 	Epoch int64
+	// Certificate, if not nil, is the proxies' certificate that the agents of that cluster have distributed.
+	Certificate *tls.Certificate
 }
 
 // Adopt returns the first document of a cluster that was set up by hand or released. No machine has joined it yet, and
@@ -36,6 +39,11 @@ func Adopt(h Handover, now time.Time) (_ *Document, err error) {
 	}
 	for name, text := range h.Files {
 		d.Files[name] = strings.TrimPrefix(text, Notice)
+	}
+	if h.Certificate != nil { // also if it has expired, which must not prevent a recovery
+		if err := d.keepCertificate(h.Certificate); err != nil {
+			return nil, err
+		}
 	}
 	builders := h.Builders
 	for _, name := range slices.Sorted(maps.Keys(builders)) {

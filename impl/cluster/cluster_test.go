@@ -43,16 +43,20 @@ func TestJoin(t *testing.T) {
 		edit func(*Applicant)
 		want string
 	}{
-		"new":               {func(*Applicant) {}, ""},
-		"without disks":     {func(a *Applicant) { a.Volumes = nil }, ""},
-		"name taken":        {func(a *Applicant) { a.Node.Name = "s1" }, "already has a machine called s1"},
-		"address taken":     {func(a *Applicant) { a.Node.IP = "10.0.0.1" }, "is that of s1"},
-		"disk with data":    {func(a *Applicant) { a.Volumes[0].HasData = true }, "holds data"},
-		"two roots":         {func(a *Applicant) { a.Volumes[1].Path = "/mnt/b" }, "is not in /srv/node"},
-		"disk twice":        {func(a *Applicant) { a.Volumes[1] = a.Volumes[0] }, "named twice"},
-		"newline in a name": {func(a *Applicant) { a.Node.Name = "a\nb" }, "is not valid"},
-		"newline in a path": {func(a *Applicant) { a.Volumes = []Volume{{Path: "/x\ny/a"}} }, "cannot be used"},
-		"reinstalled":       {func(a *Applicant) { a.Node.Name, a.Node.IP, a.Volumes[0].HasData = "s1", "10.0.0.1", true }, ""},
+		"new":                             {func(*Applicant) {}, ""},
+		"without disks":                   {func(a *Applicant) { a.Volumes = nil }, ""},
+		"name taken":                      {func(a *Applicant) { a.Node.Name = "s1" }, "already has a machine called s1"},
+		"address taken":                   {func(a *Applicant) { a.Node.IP = "10.0.0.1" }, "is that of s1"},
+		"disk with data":                  {func(a *Applicant) { a.Volumes[0].HasData = true }, "holds data"},
+		"two roots":                       {func(a *Applicant) { a.Volumes[1].Path = "/mnt/b" }, "is not in /srv/node"},
+		"disk twice":                      {func(a *Applicant) { a.Volumes[1] = a.Volumes[0] }, "named twice"},
+		"newline in a name":               {func(a *Applicant) { a.Node.Name = "a\nb" }, "is not valid"},
+		"newline in a path":               {func(a *Applicant) { a.Volumes = []Volume{{Path: "/x\ny/a"}} }, "cannot be used"},
+		"reinstalled":                     {func(a *Applicant) { a.Node.Name, a.Node.IP, a.Volumes[0].HasData = "s1", "10.0.0.1", true }, ""},
+		"renamed, with its data":          {func(a *Applicant) { a.Node.Name, a.Node.IP, a.Volumes[0].HasData = "new", "10.0.0.1", true }, ""},
+		"renamed, without its data":       {func(a *Applicant) { a.Node.IP = "10.0.0.1" }, "add --name s1"},
+		"renamed to a name that is taken": {func(a *Applicant) { a.Node.Name, a.Node.IP, a.Volumes[0].HasData = "s2", "10.0.0.1", true }, "called s2, at 10.0.0.2"},
+		"at a new address":                {func(a *Applicant) { a.Node.Name, a.Volumes[0].HasData = "s1", true }, "give it its old address"},
 		"reinstalled with a foreign disk": {func(a *Applicant) {
 			a.Node.Name, a.Node.IP, a.Volumes[0] = "s1", "10.0.0.1", Volume{Path: "/srv/node/c", HasData: true}
 		}, "holds data"},
@@ -156,6 +160,10 @@ func TestSet(t *testing.T) {
 		{proxyConf, "DEFAULT", "log_name", "x\n[app:proxy-server]", "line break"},
 		{proxyConf, "DEFAULT", "bind_port", "0", "cannot use the port"},
 		{proxyConf, "DEFAULT", "bind_port", "6204", "cannot use the port"},
+		{proxyConf, "console", "address", ":8081", ""},
+		{proxyConf, "console", "address", ":8080", "cannot share the port 8080"},
+		{proxyConf, "console", "address", "127.0.0.1:6200", "cannot share the port 6200"},
+		{proxyConf, "console", "address", ":6203", "cannot share the port 6203"},
 		{proxyConf, "DEFAULT", "bind_ip", "10.0.0.1", "not every machine"},
 		{proxyConf, "DEFAULT", "log_nme", "", "no option log_nme"},
 		{proxyConf, "filter:tempauth", "user_a_b secret", "", "not the name"},
@@ -172,6 +180,51 @@ func TestSet(t *testing.T) {
 			assert.NoError(t, s.Validate())
 		}
 	}
+}
+
+func TestCheckAccess(t *testing.T) {
+	const pipeline, second = "pipeline:main", "user_acme_ann"
+	for name, c := range map[string]struct {
+		edits   [][3]string
+		refusal string
+	}{
+		"a new key":                {[][3]string{{authSection, adminOption, "new .reseller_admin"}}, ""},
+		"another administrator":    {[][3]string{{authSection, second, "key .reseller_admin"}, {authSection, adminOption, ""}}, ""},
+		"Keystone":                 {[][3]string{{"filter:ks", "use", "egg:swift#keystoneauth"}, {pipeline, "pipeline", "ks proxy-server"}}, ""},
+		"no user":                  {[][3]string{{authSection, adminOption, ""}}, "last reseller administrator"},
+		"a key without its groups": {[][3]string{{authSection, adminOption, "new"}}, "last reseller administrator"},
+		"groups without a key":     {[][3]string{{authSection, adminOption, ".reseller_admin .admin"}}, "last reseller administrator"},
+		"only an account's owner":  {[][3]string{{authSection, second, "key .admin"}, {authSection, adminOption, ""}}, "last reseller administrator"},
+		"only IAM":                 {[][3]string{{pipeline, "pipeline", "s3api iam proxy-server"}}, "keep tempauth"},
+		"no auth filter":           {[][3]string{{pipeline, "pipeline", "s3api proxy-server"}}, "no authentication"},
+		"a replaced auth filter":   {[][3]string{{authSection, "use", "egg:swift#healthcheck"}}, "keep tempauth"},
+	} {
+		before := threeMachines(t)
+		after := before.Clone()
+		for _, e := range c.edits {
+			require.NoError(t, after.Set(proxyConf, e[0], e[1], e[2]), name)
+		}
+		if err := after.CheckAccess(before); c.refusal == "" {
+			assert.NoError(t, err, name)
+		} else {
+			assert.ErrorContains(t, err, c.refusal, name)
+			assert.NoError(t, after.CheckAccess(&after), "%s: once it is forced, other options can change", name)
+		}
+	}
+}
+
+// The document of release 0.4 has no certificate, and its agents would drop one.
+func TestCertificateNeedsFormat2(t *testing.T) {
+	text, err := os.ReadFile("testdata/document.json")
+	require.NoError(t, err)
+	d, err := Decode(text)
+	require.NoError(t, err)
+	pair, err := tls.X509KeyPair([]byte(d.CA), []byte(d.CA))
+	require.NoError(t, err)
+	require.ErrorContains(t, d.SetCertificate(&pair, pair.Leaf.NotBefore), "until every machine runs this release")
+	require.NotContains(t, string(d.Encode()), `"certificate"`)
+	d.Format = Format
+	require.NoError(t, d.SetCertificate(&pair, pair.Leaf.NotBefore))
 }
 
 func TestEditsKeepTheOperatorsText(t *testing.T) {

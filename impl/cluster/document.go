@@ -45,7 +45,9 @@ type Spec struct {
 	// Files holds the configuration files by name, without the values that differ between nodes.
 	Files map[string]string `json:"files"`
 	// CA holds the certificate and the key of the cluster's CA, in PEM.
-	CA          string       `json:"ca"`
+	CA string `json:"ca"`
+	// Certificate holds the proxies' certificate chain and key, in PEM, if the agents distribute them. It needs format 2.
+	Certificate string       `json:"certificate,omitempty"`
 	Invitations []Invitation `json:"invitations"`
 	// MinNodes is the number of machines with disks for which the first rings wait.
 	MinNodes int `json:"min_nodes"`

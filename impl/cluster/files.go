@@ -56,9 +56,37 @@ func (s *Spec) Port(server string) int {
 	return port
 }
 
-// Ports returns the ports of all servers.
+// Ports returns the ports of all servers, and that of the console if there is one.
 func (s *Spec) Ports() []int {
-	return []int{s.Port("object"), s.Port("container"), s.Port("account"), s.Port("proxy")}
+	ports := []int{s.Port("object"), s.Port("container"), s.Port("account")}
+	for _, l := range ProxyListeners(s.Files[proxyConf]) {
+		ports = append(ports, l.Port)
+	}
+	return ports
+}
+
+// Listener is an address on which a proxy listens. An empty IP stands for all addresses of the machine.
+type Listener struct {
+	Server string // "proxy" or "console"
+	IP     string
+	Port   int
+}
+
+const consoleSection = "console"
+
+// ProxyListeners returns the addresses in the text of a proxy-server.conf, beginning with the proxy's own.
+func ProxyListeners(text string) []Listener {
+	f, err := config.Parse(text, proxyConf)
+	if err != nil || text == "" {
+		return nil
+	}
+	own := f.Section("DEFAULT")
+	all := []Listener{{"proxy", own.String("bind_ip", ""), int(own.Int("bind_port", int64(defaultPort("proxy")), 1, 65535))}}
+	ip, portText, _ := net.SplitHostPort(f.Section(consoleSection).String("address", "")) // the proxy reports an invalid one
+	if port, err := strconv.ParseUint(portText, 10, 16); err == nil && port != 0 {
+		all = append(all, Listener{consoleSection, ip, int(port)})
+	}
+	return all
 }
 
 // ProxyAddr returns an address at which a node reaches its own proxy.
@@ -95,13 +123,19 @@ func (s *Spec) checkProxyAddr() error {
 	} else if ip := s.proxyIP(); !ip.IsUnspecified() && !ip.IsLoopback() {
 		return fmt.Errorf("bind_ip in %s is an address on which not every machine can listen; remove the option", proxyConf)
 	}
+	taken = append(taken, s.Port("proxy"))
+	for _, l := range ProxyListeners(s.Files[proxyConf]) {
+		if l.Server == consoleSection && slices.Contains(taken, l.Port) {
+			return fmt.Errorf("the console cannot share the port %d with another server; give it a port other than %v", l.Port, taken)
+		}
+	}
 	return nil
 }
 
 // HasTLS reports whether the proxies have a certificate.
 func (s *Spec) HasTLS() bool {
-	f, err := config.Parse(s.Files[proxyConf], proxyConf)
-	return err == nil && f.Section("DEFAULT").String("cert_file", "") != ""
+	cert, _ := s.CertificateFiles()
+	return cert != ""
 }
 
 // AdminKey returns the key of the first user, or "" if that has been removed.
@@ -134,8 +168,8 @@ func (s *Spec) Render(n *Node, dir string) map[string]string {
 			if !singletons {
 				f = f.without("object-expirer")
 			}
-		case name == proxyConf && isLoopback(n.IP): // several nodes share the machine
-			f = f.set("DEFAULT", "bind_ip", n.IP)
+		case name == proxyConf:
+			f = s.renderProxy(f, n, dir)
 		}
 		if start, _ := f.section("pipeline:main"); start >= 0 && dir != DefaultDir {
 			f = f.set("DEFAULT", "swift_dir", dir).set("DEFAULT", "recon_cache_path", path.Join(dir, "recon"))
@@ -145,6 +179,22 @@ func (s *Spec) Render(n *Node, dir string) map[string]string {
 		}
 	}
 	return files
+}
+
+// renderProxy sets the options of proxy-server.conf that differ between nodes.
+func (s *Spec) renderProxy(f ini, n *Node, dir string) ini {
+	if s.Certificate != "" {
+		f = f.set("DEFAULT", "cert_file", path.Join(dir, CertificateFile))
+	}
+	if !isLoopback(n.IP) {
+		return f
+	}
+	for _, l := range ProxyListeners(f.String()) { // several nodes share the machine
+		if l.Server == consoleSection && l.IP == "" {
+			f = f.set(consoleSection, "address", net.JoinHostPort(n.IP, strconv.Itoa(l.Port)))
+		}
+	}
+	return f.set("DEFAULT", "bind_ip", n.IP)
 }
 
 func isLoopback(ip string) bool {

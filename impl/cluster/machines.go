@@ -31,7 +31,7 @@ type Applicant struct {
 }
 
 // Join adds a machine, or gives the place of one with the same address to a new agent. That is how the machines of an
-// adopted cluster join, and one whose system has been installed again.
+// adopted cluster join, and one whose system has been installed again. That may have a new name if it brings its data.
 func (s *Spec) Join(a Applicant) error {
 	if err := s.place(a); err != nil {
 		return err
@@ -47,8 +47,11 @@ func (s *Spec) place(a Applicant) error {
 	if i := slices.IndexFunc(s.Nodes, func(o Node) bool { return o.IP == n.IP }); i >= 0 {
 		return s.rejoin(&s.Nodes[i], a)
 	}
-	if slices.ContainsFunc(s.Nodes, func(o Node) bool { return o.Name == n.Name }) {
-		return fmt.Errorf("the cluster already has a machine called %s; choose another name with --name", n.Name)
+	if namesake := s.nodeNamed(n.Name); namesake != nil && a.hasDataOf(namesake) {
+		return fmt.Errorf("%s is at %s, and cannot keep its data at %s; give it its old address again, or run \"apus cluster remove --failed %s\", "+
+			"wait until it has left, and join with empty disks", n.Name, namesake.IP, n.IP, n.Name)
+	} else if namesake != nil {
+		return errNameTaken(namesake)
 	}
 	if n.State, n.Disks = Active, nil; n.Region < 0 {
 		n.Region = 1
@@ -63,13 +66,40 @@ func (s *Spec) place(a Applicant) error {
 	return s.AddDisks(&s.Nodes[len(s.Nodes)-1], a.Volumes)
 }
 
+func (s *Spec) nodeNamed(name string) *Node {
+	if i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
+		return &s.Nodes[i]
+	}
+	return nil
+}
+
+func errNameTaken(by *Node) error {
+	return fmt.Errorf("the cluster already has a machine called %s, at %s; choose another name with --name", by.Name, by.IP)
+}
+
+// hasDataOf reports whether the applicant has data at the path of one of a node's disks.
+func (a Applicant) hasDataOf(n *Node) bool {
+	return slices.ContainsFunc(a.Volumes, func(v Volume) bool { return v.HasData && n.diskAt(v.Path) != nil })
+}
+
+// diskAt returns the disk with a path, or nil.
+func (n *Node) diskAt(dir string) *Disk {
+	if path.Dir(dir) != n.Root {
+		return nil
+	}
+	return n.Disk(path.Base(dir))
+}
+
 func (s *Spec) rejoin(n *Node, a Applicant) error {
-	adopted := n.ID == 0 && n.OwnConfig
+	adopted, namesake := n.ID == 0 && n.OwnConfig, s.nodeNamed(a.Node.Name)
 	switch {
 	case n.State == Failed:
 		return fmt.Errorf("%s at %s has been marked as failed; wait until \"apus cluster status\" no longer lists it, and empty its disks", n.Name, n.IP)
-	case !adopted && n.Name != a.Node.Name:
-		return fmt.Errorf("the address %s is that of %s; choose another with --address", n.IP, n.Name)
+	case namesake != nil && namesake != n:
+		return errNameTaken(namesake)
+	case !adopted && namesake == nil && !a.hasDataOf(n):
+		return fmt.Errorf("the address %s is that of %s, whose data is not on these disks; to take its place, add --name %s, or else choose another address with --address",
+			n.IP, n.Name, n.Name)
 	case n.OwnConfig && !a.HasFiles && !a.TakesConfig:
 		return fmt.Errorf("%s was adopted with its own files, but has no swift.conf; restore them, name their directory with --dir, or add --replace-config", n.IP)
 	case n.Root == "" && !a.HasFiles && len(n.Disks) > 0 && len(a.Volumes) == 0:
@@ -86,7 +116,7 @@ func (s *Spec) rejoin(n *Node, a Applicant) error {
 	}
 	var added []Volume
 	for _, v := range a.Volumes {
-		if d := n.Disk(path.Base(v.Path)); d != nil && path.Dir(v.Path) == n.Root {
+		if d := n.diskAt(v.Path); d != nil {
 			d.Size = v.Size
 		} else {
 			added = append(added, v)
@@ -110,7 +140,8 @@ func (s *Spec) AddDisks(n *Node, volumes []Volume) error {
 		case n.Disk(name) != nil:
 			return fmt.Errorf("%s:%s is already in the cluster; after swapping the disk, run \"apus cluster replace %s:%s\"", n.Name, name, n.Name, name)
 		case v.HasData:
-			return fmt.Errorf("%s on %s holds data, which could bring deleted objects back; use an empty disk, or \"apus cluster adopt\" for its cluster", v.Path, n.Name)
+			return fmt.Errorf("%s on %s holds data, which could bring deleted objects back; use an empty disk, or \"apus cluster adopt\" for its cluster. "+
+				"A machine that is still in this cluster keeps its data if it joins with its old address and paths", v.Path, n.Name)
 		}
 		d := Disk{Name: name, Size: v.Size, State: Active, Weights: map[string]float64{}}
 		for _, r := range s.Rings {

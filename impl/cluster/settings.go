@@ -114,11 +114,13 @@ func (s *Spec) Set(file, section, key, value string) error {
 	var err error
 	if value == "" && s.Files[file] == parseINI(before).String() {
 		err = fmt.Errorf("[%s] of %s has no option %s to remove", section, file, key)
-	} else if file == proxyConf && strings.HasPrefix(strings.ToLower(key), "bind_") {
+	} else if file == proxyConf && (strings.HasPrefix(strings.ToLower(key), "bind_") || section == consoleSection) {
 		err = s.checkProxyAddr()
 	}
 	if err != nil {
 		s.Files[file] = before
+	} else if cert, _ := s.CertificateFiles(); cert != defaultCertificatePath { // the operator has named another file, or turned HTTPS off
+		s.Certificate = ""
 	}
 	return err
 }

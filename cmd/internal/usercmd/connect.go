@@ -1,6 +1,7 @@
 package usercmd
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
@@ -30,14 +31,15 @@ func (s *session) connect() error {
 		AccessKeyID: s.Getenv("AWS_ACCESS_KEY_ID"), SecretAccessKey: s.Getenv("AWS_SECRET_ACCESS_KEY"), SessionToken: s.Getenv("AWS_SESSION_TOKEN"),
 	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: connectTimeout}
+	var local Proxy
 	if c.Endpoint == "" {
-		endpoint, keys, err := s.Local()
-		if err != nil {
+		var err error
+		if local, err = s.Local(); err != nil {
 			return fmt.Errorf("%w, or set --endpoint", err)
 		} else if c.Credentials == (iamapi.Credentials{}) {
-			c.Credentials = keys
+			c.Credentials = local.Keys
 		}
-		c.Endpoint, transport.Proxy = endpoint, nil
+		c.Endpoint, transport.Proxy = local.Endpoint, nil
 	}
 	switch u, err := url.Parse(c.Endpoint); {
 	case c.Endpoint == "":
@@ -55,10 +57,26 @@ func (s *session) connect() error {
 			return usagef("AWS_CA_BUNDLE is %q: %v; name a PEM file, or unset it", name, cmp.Or(err, errors.New("it has no certificate")))
 		}
 	}
+	if local.Certificate != nil {
+		transport.TLSClientConfig = trustOnly(local.Certificate)
+	}
 	// A redirect would take the secret of a Swift login to another server.
 	refuse := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	c.HTTP, c.Clock = &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: refuse}, real.Clock{}
 	return nil
+}
+
+var errOtherCertificate = errors.New("this machine's proxy does not present the certificate in its configuration")
+
+// trustOnly accepts one certificate, whichever name and CA it has. This machine's proxy is reached by its IP address,
+// which a certificate for the cluster's DNS name lacks.
+func trustOnly(der []byte) *tls.Config {
+	return &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(state tls.ConnectionState) error {
+		if !bytes.Equal(state.PeerCertificates[0].Raw, der) {
+			return errOtherCertificate
+		}
+		return nil
+	}}
 }
 
 // explain adds the remedy to an error of a request.
@@ -68,6 +86,8 @@ func (s *session) explain(err error) error {
 		return UsageError{err}
 	case iamapi.HasCode(err, "InvalidClientTokenId"), iamapi.HasCode(err, "SignatureDoesNotMatch"):
 		return fmt.Errorf("%s refuses the access key %q; check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: %w", s.client.Endpoint, s.client.Credentials.AccessKeyID, err)
+	case errors.Is(err, errOtherCertificate):
+		return fmt.Errorf(`%w; try again when "apus cluster status" shows that it has reloaded`, err)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("%w; name the CA's certificate in AWS_CA_BUNDLE", err)
 	case errors.As(err, new(*url.Error)):

@@ -21,9 +21,18 @@ import (
 // Environment is what the commands know of their process.
 type Environment struct {
 	Getenv func(name string) string
-	// Local returns this machine's proxy and the first user of its cluster. The endpoint is empty if it is in no managed cluster.
-	Local func() (endpoint string, keys iamapi.Credentials, err error)
+	// Local returns this machine's proxy. Its endpoint is empty if the machine is in no managed cluster.
+	Local func() (Proxy, error)
 	Out   io.Writer
+}
+
+// Proxy is the proxy of a machine in a managed cluster.
+type Proxy struct {
+	Endpoint string
+	// Keys are those of the cluster's first user.
+	Keys iamapi.Credentials
+	// Certificate is the one in its configuration, in DER, or nil.
+	Certificate []byte
 }
 
 // UsageError is an error in the command line or the environment.

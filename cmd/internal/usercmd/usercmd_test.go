@@ -25,9 +25,10 @@ import (
 
 // shell runs commands with some variables. local is the proxy of its machine, if any.
 type shell struct {
-	t     *testing.T
-	env   map[string]string
-	local string
+	t           *testing.T
+	env         map[string]string
+	local       string
+	certificate []byte
 }
 
 func start(t *testing.T) shell {
@@ -49,8 +50,8 @@ func (s shell) as(key, secret string) shell {
 func (s shell) try(line string) (string, error) {
 	var out strings.Builder
 	root := &cobra.Command{Use: "apus", SilenceUsage: true, SilenceErrors: true}
-	root.AddCommand(Commands(Environment{Getenv: func(name string) string { return s.env[name] }, Out: &out, Local: func() (string, iamapi.Credentials, error) {
-		return s.local, iamapi.Credentials{AccessKeyID: "admin:admin", SecretAccessKey: "admin"}, nil
+	root.AddCommand(Commands(Environment{Getenv: func(name string) string { return s.env[name] }, Out: &out, Local: func() (Proxy, error) {
+		return Proxy{s.local, iamapi.Credentials{AccessKeyID: "admin:admin", SecretAccessKey: "admin"}, s.certificate}, nil
 	}})...)
 	root.SetArgs(strings.Split(line, " "))
 	err := root.ExecuteContext(s.t.Context())
@@ -228,6 +229,14 @@ func TestOtherServer(t *testing.T) {
 	for _, line := range []string{"user add ann", "user show ann", "user usage", "key create ann"} {
 		s.with("AWS_CA_BUNDLE", "ca").fails(line, "is incomplete", false)
 	}
+
+	// This machine's proxy needs neither a CA nor its address in the certificate.
+	local := shell{t: t, local: strings.Replace(server.URL, "127.0.0.1", "localhost", 1), certificate: server.Certificate().Raw}
+	local.fails("user add ann", "is incomplete", false)
+	s.certificate = local.certificate
+	s.fails("user list", "unknown authority", false)
+	local.certificate = []byte("another")
+	local.fails("user add ann", "does not present the certificate", false)
 }
 
 func TestValues(t *testing.T) {

@@ -16,6 +16,7 @@
 //	PUT  /document        replaces the document; 409 unless the body has the next version, and the query the present "fence"
 //	GET  /builder         the builder file with the query's "hash"
 //	POST /disks           inspects the disks at a list of paths
+//	POST /check           fails unless the node's servers could start with a cluster.Spec
 //	POST /raft            a message of package consensus, with the query's "floor"
 //
 // [JoinPort] accepts anyone:

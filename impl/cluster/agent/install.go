@@ -76,7 +76,10 @@ func (in *installer) write(doc *cluster.Document) error {
 	if err := in.installRings(doc); err != nil {
 		return err
 	}
-	if err := in.installConfig(doc, n); err != nil || !doc.Released {
+	if err := in.installConfig(doc, n); err != nil {
+		return err
+	}
+	if err := in.dir.removeUnusedCertificate(fsys, doc); err != nil || !doc.Released {
 		return err
 	}
 	return host.ReplaceFile(fsys, in.dir.file(releasedFile), nil)
@@ -94,7 +97,7 @@ func (d Dir) put(fsys host.FS, name string, content []byte) error {
 	return host.ReplaceSecret(fsys, d.file(name), content)
 }
 
-// installTLS writes the files of package nodetls, and renews the node's certificate if that is due.
+// installTLS writes the files of package nodetls and the proxies' certificate, and renews the node's certificate if that is due.
 func (d Dir) installTLS(h *host.Host, doc *cluster.Document, n *cluster.Node, key ed25519.PrivateKey) error {
 	ca, err := doc.Authority()
 	if err != nil {
@@ -103,7 +106,23 @@ func (d Dir) installTLS(h *host.Host, doc *cluster.Document, n *cluster.Node, ke
 	if err := errors.Join(d.put(h.FS, caFile, ca.Certificate()), d.put(h.FS, membersFile, []byte(doc.Members()))); err != nil {
 		return err
 	}
-	return d.installCertificate(h, doc, ca, n.Name, key)
+	if doc.Certificate != "" {
+		err = d.put(h.FS, cluster.CertificateFile, []byte(doc.Certificate))
+	}
+	return errors.Join(err, d.installCertificate(h, doc, ca, n.Name, key))
+}
+
+// removeUnusedCertificate deletes a certificate that the cluster no longer distributes, once the proxy can start without it.
+func (d Dir) removeUnusedCertificate(fsys host.FS, doc *cluster.Document) error {
+	name := d.file(cluster.CertificateFile)
+	if _, err := fsys.Stat(name); err != nil || doc.Certificate != "" {
+		return nil
+	}
+	conf, err := host.ReadFile(fsys, d.file(proxyConf), maxDocument)
+	if err != nil || bytes.Contains(conf, []byte(cluster.CertificateFile)) { // in doubt, keep it
+		return nil
+	}
+	return fsys.Remove(name)
 }
 
 // renewCertificate renews the certificate that the servers have, if that is due. It changes no other file, so the

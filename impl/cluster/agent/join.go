@@ -59,6 +59,9 @@ type Offer struct {
 	Fence uint64 `json:"fence"`
 	// Ports are those on which the servers will listen.
 	Ports []int `json:"ports"`
+	// CertFile and KeyFile are the proxies' files for HTTPS, if the machine must have them because the agents do not distribute them.
+	CertFile string `json:"cert_file,omitempty"`
+	KeyFile  string `json:"key_file,omitempty"`
 	// Document is set once the machine has joined.
 	Document json.RawMessage `json:"document,omitempty"`
 }
@@ -180,6 +183,9 @@ func (a *Agent) admit(ctx context.Context, app *Application) (*Offer, error) {
 		}
 	}
 	next, offer := doc.Successor(), &Offer{Revision: doc.Revision, Fence: s.fence, Ports: doc.Ports()}
+	if doc.Certificate == "" {
+		offer.CertFile, offer.KeyFile = doc.CertificateFiles()
+	}
 	err := next.Join(app.Applicant)
 	if err == nil {
 		err = next.Spec.Validate()

@@ -113,6 +113,8 @@ func (a *Agent) route(ctx context.Context, req *web.Request) *web.Response {
 		return respond(nil, err)
 	case "POST /disks":
 		return respond(a.inspect(body))
+	case "POST /check":
+		return respond(nil, a.serveCheck(ctx, body))
 	case "POST /raft":
 		return respond(nil, a.consensus.Receive(ctx, consensus.Message{Raft: body, Floor: number("floor")}))
 	}

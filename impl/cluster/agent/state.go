@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"path"
 	"strings"
 
+	"apus/impl/client/tlsconfig"
 	"apus/impl/cluster"
 	"apus/impl/cluster/consensus"
 	"apus/impl/config"
@@ -37,6 +39,7 @@ const (
 	caFile       = TLSDir + "/ca.pem"
 	certFile     = TLSDir + "/node.pem"
 	membersFile  = TLSDir + "/members"
+	proxyConf    = "proxy-server.conf"
 )
 
 // Access says what the servers' user may do with a file.
@@ -53,7 +56,8 @@ const (
 func ServersAccess() map[string]Access {
 	return map[string]Access{
 		identityFile: Readable, wantedFile: Readable, consoleFile: Readable, releasedFile: Readable, versionFile: Readable,
-		caFile: Readable, certFile: Readable, membersFile: Readable, loadedFile: Writable, serversFile: Writable,
+		caFile: Readable, certFile: Readable, membersFile: Readable, cluster.CertificateFile: Readable,
+		loadedFile: Writable, serversFile: Writable,
 	}
 }
 
@@ -173,6 +177,15 @@ func (d Dir) Proxy(fsys host.FS) (url, adminKey string, err error) {
 	return "", "", nil
 }
 
+// ProxyCertificate returns the certificate, in DER, with which the node's proxy is configured. It is nil if there is none that can be read.
+func (d Dir) ProxyCertificate(fsys host.FS) []byte {
+	cert, key := cluster.CertificateFilesIn(d.text(fsys, proxyConf))
+	if pair, err := tlsconfig.LoadPair(fsys, cert, key); err == nil {
+		return pair.Certificate[0]
+	}
+	return nil
+}
+
 // IsReleased reports whether the agent has written the last files of a released cluster.
 func (d Dir) IsReleased(fsys host.FS) bool {
 	_, err := fsys.Stat(d.file(releasedFile))
@@ -182,6 +195,15 @@ func (d Dir) IsReleased(fsys host.FS) bool {
 // Trust returns the CA's certificate and the members file that a machine has from before, or "".
 func (d Dir) Trust(fsys host.FS) (ca, members string) {
 	return d.text(fsys, caFile), d.text(fsys, membersFile)
+}
+
+// ExportTLS writes the members file and the proxies' certificate to a directory of exported files.
+func (d Dir) ExportTLS(fsys host.FS, doc *cluster.Document) error {
+	err := cmp.Or(fsys.MkdirAll(d.file(TLSDir), 0o750), d.put(fsys, membersFile, []byte(doc.Members())))
+	if err != nil || doc.Certificate == "" {
+		return err
+	}
+	return d.put(fsys, cluster.CertificateFile, []byte(doc.Certificate))
 }
 
 // Found makes a directory that of the first node of a cluster. doc has no version yet.

@@ -41,6 +41,12 @@ type Separator interface {
 	AgentFS(host.FS) host.FS
 }
 
+// OwnerChecker is an optional interface for a System whose servers may lack the right to use the data on a disk.
+type OwnerChecker interface {
+	// CheckOwner returns an error if the data on one of the disks belongs to another user than the servers'.
+	CheckOwner(disks []string) error
+}
+
 // command is a subcommand.
 type command struct {
 	name, args, summary string
@@ -71,6 +77,7 @@ func commands() []command {
 		{"add-policy", "NAME", "Add a replicated or erasure-coded storage policy", 1, 1, (*session).policyCommand},
 		{"config", "[FILE]", "List the configuration files, or print one", 0, 1, (*session).configCommand},
 		{"set", "FILE SECTION KEY=VALUE...", "Change options on every machine; an empty value removes one", 3, -1, (*session).setCommand},
+		{"set-certificate", "CERT [KEY]", "Serve HTTPS with a certificate that the cluster distributes to every machine, or renew it", 1, 2, (*session).certificateCommand},
 		{"pause", "", "Keep the reconciler from changing the rings", 0, 0, (*session).pauseCommand},
 		{"resume", "", "Let the reconciler go on, or change its pace", 0, 0, (*session).resumeCommand},
 		{"adopt", "[BUILDERS]", "Take over a cluster that was set up by hand, from a directory with its builder files", 0, 1, (*session).adoptCommand},
@@ -128,7 +135,7 @@ func (s *session) printOverview() {
 		"Sets up and changes a cluster that manages its own rings, configuration and certificates. Run the\n" +
 		"commands as root on any of its machines. \"apus cluster COMMAND --help\" lists the options.\n\nCommands:\n")
 	for _, c := range commands() {
-		s.printf("  %-11s %s\n", c.name, c.summary)
+		s.printf("  %-15s %s\n", c.name, c.summary)
 	}
 }
 

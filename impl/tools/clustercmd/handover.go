@@ -3,6 +3,7 @@ package clustercmd
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"apus/impl/client/tlsconfig"
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
 	"apus/impl/config"
@@ -30,6 +32,9 @@ const maxConfSize = 4 << 20
 
 // epochFile has the epoch of an exported cluster, so that an adoption begins a later one whatever its clock says.
 const epochFile = "cluster-epoch"
+
+// pendingFile has the commands of cluster.Document.Pending, if there are any.
+const pendingFile = "pending-changes"
 
 // ownFiles is what a machine that was set up by hand has in its directory.
 type ownFiles struct {
@@ -119,7 +124,8 @@ func (s *session) adoptCommand(f *pflag.FlagSet) action {
 		if err := s.requireNew(); err != nil {
 			return err
 		}
-		doc, err := s.readCluster(s.std.Abs(cmp.Or(strings.Join(args, ""), string(s.dir))))
+		from := s.std.Abs(cmp.Or(strings.Join(args, ""), string(s.dir)))
+		doc, err := s.readCluster(from)
 		if err != nil {
 			return err
 		}
@@ -133,7 +139,7 @@ func (s *session) adoptCommand(f *pflag.FlagSet) action {
 		}
 		self, key := s.dir.NewNode(s.host.FS, m.node)
 		if app.Node = self; err == nil {
-			err = cmp.Or(s.checkAddress(&self), agent.CheckOwnFiles(doc, &app), doc.Join(app.Applicant))
+			err = cmp.Or(s.checkAddress(&self), agent.CheckOwnFiles(doc, &app), doc.Join(app.Applicant), s.checkOwner(&self, app.Volumes))
 		}
 		if err == nil && m.replaceConfig {
 			err = doc.CompleteFiles()
@@ -155,6 +161,7 @@ func (s *session) adoptCommand(f *pflag.FlagSet) action {
 		s.printf("Adopted a cluster of %s. No data moves, and the rings change only once all have joined.\n", count(len(doc.Nodes), "machine"))
 		s.printf("Join the proxies too, or they keep their old rings. ")
 		s.printInvitation(token, defaultTokenLifetime, map[bool]string{true: "--replace-config"}[m.replaceConfig])
+		s.warnOfPending(from, "Once all machines have joined")
 		return s.start(ctx, m, doc.Member(self.ID))
 	}
 }
@@ -190,7 +197,38 @@ func (s *session) readCluster(from string) (*cluster.Document, error) {
 	if h.Epoch, err = s.readEpoch(path.Join(from, epochFile)); err != nil {
 		return nil, err
 	}
+	if h.Certificate, err = s.readCertificate(from, h.Files["proxy-server.conf"]); err != nil {
+		return nil, err
+	}
 	return cluster.Adopt(h, s.host.Clock.Now())
+}
+
+// readCertificate returns the certificate that the agents of a former cluster have distributed, or nil unless the proxy uses it.
+func (s *session) readCertificate(from, proxyConf string) (*tls.Certificate, error) {
+	if cert, _ := cluster.CertificateFilesIn(proxyConf); !strings.HasSuffix(cert, "/"+cluster.CertificateFile) {
+		return nil, nil
+	}
+	file := path.Join(from, cluster.CertificateFile)
+	if !s.exists(file) {
+		file = path.Join(string(s.dir), cluster.CertificateFile)
+	}
+	pair, err := tlsconfig.LoadPair(s.host.FS, file, file)
+	if err != nil {
+		return nil, fmt.Errorf("%w; put the proxies' certificate and key in that file, or remove cert_file from proxy-server.conf", err)
+	}
+	return pair, nil
+}
+
+// warnOfPending names the changes that the builders in a directory lack, and when to repeat them.
+func (s *session) warnOfPending(dir, when string) {
+	file := path.Join(dir, pendingFile)
+	if text, _ := host.ReadText(s.host.FS, file, maxConfSize); len(text) > 0 { // most have no such file
+		fmt.Fprintf(s.std.Err, "warning: the builders lack changes that had not reached the rings. %s, run the commands in %s:\n\n", when, file)
+		for line := range strings.Lines(string(text)) {
+			fmt.Fprint(s.std.Err, "    ", line)
+		}
+		fmt.Fprintln(s.std.Err)
+	}
 }
 
 // readEpoch returns 0 if there is no such file.
@@ -246,7 +284,7 @@ func (s *session) exportCommand(*pflag.FlagSet) action {
 		} else if entries, _ := s.host.FS.ReadDir(dir); len(entries) > 0 { // it need not exist
 			return fmt.Errorf("%s is not empty; name a new directory", dir)
 		}
-		err := errors.Join(s.host.FS.MkdirAll(dir, 0o700), s.writeBuilders(doc, dir))
+		err := cmp.Or(s.host.FS.MkdirAll(dir, 0o700), s.writeBuilders(doc, dir), agent.Dir(dir).ExportTLS(s.host.FS, doc))
 		for _, name := range doc.FileNames() {
 			err = cmp.Or(err, host.ReplaceSecret(s.host.FS, path.Join(dir, name), []byte(doc.Files[name])))
 		}
@@ -258,6 +296,7 @@ func (s *session) exportCommand(*pflag.FlagSet) action {
 		}
 		if err == nil {
 			s.printf("Wrote version %d of the cluster's files to %s. They contain its secrets.\n", doc.Version, dir)
+			s.warnOfPending(dir, "After adopting them")
 		}
 		return err
 	})
@@ -270,7 +309,13 @@ func (s *session) writeBuilders(doc *cluster.Document, dir string) error {
 	for _, r := range doc.Rings {
 		err = cmp.Or(err, host.ReplaceFile(s.host.FS, path.Join(dir, r.Name+".builder"), doc.Builders[r.Name].File))
 	}
-	return err
+	pending, failed := doc.Pending()
+	if err = cmp.Or(err, failed); err != nil {
+		return err
+	} else if len(pending) == 0 {
+		return s.host.FS.RemoveAll(path.Join(dir, pendingFile)) // of an earlier release or a restored backup
+	}
+	return host.ReplaceFile(s.host.FS, path.Join(dir, pendingFile), []byte(strings.Join(pending, "\n")+"\n"))
 }
 
 // document returns the newest document, or the one on the disk if no agent responds. It warns if that has less than the wanted freshness.
@@ -309,6 +354,7 @@ func (s *session) releaseCommand(f *pflag.FlagSet) action {
 		}
 		if err == nil {
 			s.printf("The builder files are in %s on this machine. Run \"apus cluster reset\" on every machine to remove its agent.\n", s.dir)
+			s.warnOfPending(string(s.dir), "After adopting them")
 		}
 		return unlessDryRun(err)
 	})

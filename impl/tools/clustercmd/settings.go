@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"apus/impl/client/tlsconfig"
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
 	"apus/impl/config"
@@ -33,7 +34,7 @@ func (s *session) configCommand(*pflag.FlagSet) action {
 }
 
 func (s *session) setCommand(f *pflag.FlagSet) action {
-	force := f.Bool("force", false, "also if the daemons warn of the result, as they do of an unknown option")
+	force := f.Bool("force", false, "also if the daemons warn of the result, another machine cannot load it, or it removes the authentication or the last administrator")
 	dryRun := f.BoolP("dry-run", "n", false, "only check the change")
 	return s.withClient(func(ctx context.Context, c *agent.Client, args []string) error {
 		var keys []string // the values may be secrets
@@ -49,7 +50,7 @@ func (s *session) setCommand(f *pflag.FlagSet) action {
 				return fmt.Errorf(`%s has no section [%s]; "apus cluster config %s" shows it, and --force adds the section`, file, args[1], args[0])
 			} else if err := setOptions(next, args[0], args[1], args[2:]); err != nil {
 				return err
-			} else if err := s.checkOptions(&before, next, c.Self(next), *force); err != nil {
+			} else if err := s.checkChange(ctx, c, &before, next, *force); err != nil {
 				return err
 			} else if err := checkTLSMode(ctx, c, &before, next); err != nil || !*dryRun {
 				return err
@@ -61,11 +62,54 @@ func (s *session) setCommand(f *pflag.FlagSet) action {
 			return unlessDryRun(err)
 		}
 		s.printf("Accepted. The servers reload zone by zone, and finish their requests; \"apus cluster status\" shows when they have.\n")
-		for _, n := range doc.Nodes {
-			if n.OwnConfig {
-				s.printf("%s has its own configuration, which has not changed.\n", n.Name)
-			}
+		s.printUnreached(doc)
+		return nil
+	})
+}
+
+func (s *session) printUnreached(doc *cluster.Document) {
+	for _, n := range doc.Nodes {
+		if n.OwnConfig {
+			s.printf("%s has its own configuration, which has not changed.\n", n.Name)
 		}
+	}
+}
+
+func (s *session) certificateCommand(f *pflag.FlagSet) action {
+	dryRun := f.BoolP("dry-run", "n", false, "only check the certificate")
+	return s.withClient(func(ctx context.Context, c *agent.Client, args []string) error {
+		pair, err := tlsconfig.LoadPair(s.host.FS, s.std.Abs(args[0]), s.std.Abs(args[len(args)-1]))
+		if err != nil {
+			return fmt.Errorf("%w; name a PEM file with the certificate chain, and then one with its unencrypted key", err)
+		}
+		names := slices.Clone(pair.Leaf.DNSNames)
+		for _, ip := range pair.Leaf.IPAddresses {
+			names = append(names, ip.String())
+		}
+		if len(names) == 0 {
+			return fmt.Errorf("the first certificate in %s has no subject alternative name, so clients would refuse it; issue one for the cluster's DNS name", args[0])
+		}
+		what, renews := fmt.Sprintf("for %+q, valid until %s", names, pair.Leaf.NotAfter.Format(time.DateOnly)), false
+		doc, err := c.Update(ctx, "set-certificate "+what, func(next *cluster.Document) error {
+			before := next.Spec.Clone()
+			next.Revision, renews = next.Revision+1, next.Certificate != ""
+			if err := next.SetCertificate(pair, s.host.Clock.Now()); err != nil {
+				return err
+			} else if err := s.checkOptions(&before, next, c.Self(next), true); err != nil || !*dryRun {
+				return err
+			}
+			s.printf("The cluster can use the certificate %s.\n", what)
+			return errDryRun
+		})
+		if err != nil {
+			return unlessDryRun(err)
+		}
+		if s.printf("Accepted the certificate %s. ", what); renews {
+			s.printf("The proxies use it within seconds.\n")
+			return nil
+		}
+		s.printf("The proxies reload zone by zone, and then serve only HTTPS on port %d.\n", doc.Port("proxy"))
+		s.printUnreached(doc)
 		return nil
 	})
 }
@@ -81,6 +125,24 @@ func setOptions(next *cluster.Document, word, section string, options []string) 
 	return err
 }
 
+// checkChange returns an error if new options would break the cluster. With force, they need work only on this machine.
+func (s *session) checkChange(ctx context.Context, c *agent.Client, before *cluster.Spec, next *cluster.Document, force bool) error {
+	if err := s.checkOptions(before, next, c.Self(next), force); err != nil || force {
+		return err
+	}
+	var unchecked []string
+	err := next.CheckAccess(before)
+	if err == nil {
+		unchecked, err = c.Check(ctx, &next.Spec)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; --force overrides this", err)
+	} else if len(unchecked) > 0 {
+		fmt.Fprintf(s.std.Err, "warning: the change has not been checked on %s, where the agent is down or has an earlier release\n", strings.Join(unchecked, ", "))
+	}
+	return nil
+}
+
 // checkOptions builds every daemon with the new files, as if this machine ran them all.
 func (s *session) checkOptions(before *cluster.Spec, next *cluster.Document, self *cluster.Node, force bool) error {
 	if err := next.Spec.Validate(); err != nil {
@@ -93,7 +155,7 @@ func (s *session) checkOptions(before *cluster.Spec, next *cluster.Document, sel
 			trial.Root = "/srv/node"
 		}
 		spec.Nodes = []cluster.Node{trial}
-		return s.dir.Check(s.host, spec.Render(&trial, string(s.dir)))
+		return s.dir.CheckSpec(s.host, &spec, &trial)
 	}
 	known, _ := check(*before) // the change may be what repairs it
 	advice, err := check(next.Spec)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"apus/impl/client/tlsconfig"
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
 	"apus/impl/host"
@@ -162,7 +163,7 @@ func (s *session) initCommand(f *pflag.FlagSet) action {
 		}
 		self, key := s.dir.NewNode(s.host.FS, m.node)
 		if err == nil {
-			err = cmp.Or(s.checkAddress(&self, doc.Ports()...), doc.Join(cluster.Applicant{Node: self, Volumes: volumes}))
+			err = cmp.Or(s.checkAddress(&self, doc.Ports()...), doc.Join(cluster.Applicant{Node: self, Volumes: volumes}), s.checkOwner(&self, volumes))
 		}
 		if err != nil {
 			return err
@@ -283,8 +284,8 @@ func (s *session) joinCommand(f *pflag.FlagSet) action {
 		self, key := s.dir.NewNode(s.host.FS, app.Node)
 		app.Node = self
 		offer, err := inviter.Apply(ctx, app)
-		if err == nil && !m.hasFiles { // otherwise its servers are running
-			err = s.checkAddress(&self, offer.Ports...)
+		if err == nil {
+			err = s.checkOffer(&app, offer)
 		}
 		if err != nil {
 			return err
@@ -317,6 +318,34 @@ func (s *session) joinCommand(f *pflag.FlagSet) action {
 		}
 		return s.withClient(s.awaitServers)(ctx, nil)
 	}
+}
+
+// checkOffer returns an error unless the servers could run on this machine.
+func (s *session) checkOffer(app *agent.Application, offer *agent.Offer) error {
+	if !app.HasFiles { // otherwise its servers are running
+		if err := s.checkAddress(&app.Node, offer.Ports...); err != nil {
+			return err
+		}
+	}
+	if offer.CertFile != "" && !app.Node.OwnConfig {
+		if _, err := tlsconfig.LoadPair(s.host.FS, offer.CertFile, offer.KeyFile); err != nil {
+			return fmt.Errorf(`the proxies serve HTTPS, and this machine lacks their certificate (%w); copy it here, or run "apus cluster set-certificate" on a machine that has it`, err)
+		}
+	}
+	return s.checkOwner(&app.Node, app.Volumes)
+}
+
+// checkOwner returns an error if the servers that the cluster starts on a node could not use the data on its disks.
+func (s *session) checkOwner(n *cluster.Node, volumes []cluster.Volume) error {
+	sys, ok := s.sys.(OwnerChecker)
+	if !ok || n.OwnConfig {
+		return nil
+	}
+	var disks []string
+	for _, v := range volumes {
+		disks = append(disks, v.Path)
+	}
+	return sys.CheckOwner(disks)
 }
 
 // readToken parses a token, or with "-" the first line of the input. It leaves the next line for the confirmation.

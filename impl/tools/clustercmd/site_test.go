@@ -41,6 +41,8 @@ type box struct {
 	name, ip string
 	fs       host.FS
 	stop     func()
+	// foreignData is the result of CheckOwner.
+	foreignData error
 }
 
 func (b *box) Release() string                                   { return "test" }
@@ -49,6 +51,7 @@ func (b *box) Grant(string, ...string) error                     { return nil }
 func (b *box) Start(context.Context, string, bool) (bool, error) { return false, nil }
 func (b *box) Stop(context.Context, string, bool) error          { b.stop(); return nil }
 func (b *box) BecomeOwner(string) error                          { return nil }
+func (b *box) CheckOwner([]string) error                         { return b.foreignData }
 
 func inSite(t *testing.T, test func(*testing.T, *site)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -124,6 +127,14 @@ func (b *box) run(line string) string {
 	out, ok := b.try(line)
 	require.True(b.t, ok, "%s on %s: %s", line, b.name, out)
 	return out
+}
+
+// refused runs a command that must fail with a message.
+func (b *box) refused(line, message string) {
+	b.t.Helper()
+	out, ok := b.try(line)
+	require.False(b.t, ok, "%s on %s: %s", line, b.name, out)
+	require.Contains(b.t, out, message)
 }
 
 func (b *box) client() *agent.Client {
