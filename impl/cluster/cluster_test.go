@@ -163,6 +163,7 @@ func TestSet(t *testing.T) {
 		{proxyConf, "console", "address", ":8081", ""},
 		{proxyConf, "console", "address", ":8080", "cannot share the port 8080"},
 		{proxyConf, "console", "address", "127.0.0.1:6200", "cannot share the port 6200"},
+		{proxyConf, "console", "address", ":9620", "cannot share the port 9620"},
 		{proxyConf, "console", "address", ":6203", "cannot share the port 6203"},
 		{proxyConf, "DEFAULT", "bind_ip", "10.0.0.1", "not every machine"},
 		{proxyConf, "DEFAULT", "log_nme", "", "no option log_nme"},

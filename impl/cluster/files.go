@@ -118,6 +118,9 @@ func (s *Spec) checkProxyAddr() error {
 	}
 	text := f.Section("DEFAULT").String("bind_port", "8080")
 	taken := []int{s.Port("object"), s.Port("container"), s.Port("account"), AgentPort, JoinPort}
+	if port, _ := strconv.Atoi(s.defaultOption(proxyConf, metricsPortOption)); port > 0 {
+		taken = append(taken, port)
+	}
 	if port, _ := strconv.Atoi(text); port < 1 || port > 65535 || slices.Contains(taken, port) {
 		return fmt.Errorf("the proxies cannot use the port %q; choose one from 1 to 65535 except %v", text, taken)
 	} else if ip := s.proxyIP(); !ip.IsUnspecified() && !ip.IsLoopback() {

@@ -34,7 +34,7 @@ func (d *Document) Pending() (commands []string, err error) {
 		for _, disk := range n.Disks {
 			if devices := inRings[place{n.IP, disk.Name}]; len(devices) > 0 {
 				others = append(others, pendingOfDisk(&n, disk, devices)...)
-			} else if disk.State == Active {
+			} else if disk.State == Active && !disk.Out {
 				additions = append(additions, "add-disk "+usertext.ShellWord(n.Name+":"+n.Root+"/"+disk.Name))
 			}
 		}

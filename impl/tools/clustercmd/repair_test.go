@@ -26,13 +26,6 @@ func (s *site) foundWithSpare() (*box, []*box) {
 	return s.leader(s.all)
 }
 
-func (b *box) refuses(line, message string) {
-	b.t.Helper()
-	out, ok := b.try(line)
-	require.False(b.t, ok, line)
-	require.Contains(b.t, out, message)
-}
-
 func (b *box) takesForOut(other *box) bool {
 	n, _, err := b.document().Split(other.name)
 	require.NoError(b.t, err)
@@ -43,9 +36,9 @@ func TestDeadLeaderIsMarkedAfterItsMaintenance(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		dead, others := s.foundWithSpare()
 		b := others[0]
-		b.refuses("self-repair on --after 5s", "from 1m to 24h")
-		b.refuses("self-repair yes", "self-repair off")
-		b.refuses("maintenance s1:a", "a whole machine")
+		b.refused("self-repair on --after 5s", "from 1m to 24h")
+		b.refused("self-repair yes", "self-repair off")
+		b.refused("maintenance s1:a", "a whole machine")
 		b.run("maintenance " + dead.name)
 		dead.stop()
 		time.Sleep(2 * time.Minute)
@@ -56,8 +49,8 @@ func TestDeadLeaderIsMarkedAfterItsMaintenance(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		require.True(t, b.takesForOut(dead))
 		require.Contains(t, b.run("status --verbose"), "DOWN, out")
-		b.refuses("maintenance "+dead.name, "is out already")
-		b.refuses("undrain --yes "+dead.name, "does not respond")
+		b.refused("maintenance "+dead.name, "is out already")
+		b.refused("undrain --yes "+dead.name, "does not respond")
 		s.requireAgreement(others)
 	})
 }
@@ -99,7 +92,7 @@ func TestOldDataDoesNotReturn(t *testing.T) {
 			require.NoError(t, host.ReplaceFile(b.fs, "/srv/node/a/labels/object.json", []byte(label)))
 			require.Equal(t, c.isOld, b.status().Disks["a"].Problem != "", c.joined)
 		}
-		leader.refuses("undrain --yes "+b.name, "has missed all deletions")
+		leader.refused("undrain --yes "+b.name, "has missed all deletions")
 		require.NoError(t, b.fs.Remove("/srv/node/a/objects/1"))
 		require.Empty(t, b.status().Disks["a"].Problem)
 	})
