@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -79,19 +78,12 @@ func (r *reader) perform(a docs.Action) (output string) {
 	return output
 }
 
-// repeat runs the command of a step until it shows the page's output, and no longer some text.
-func (r *reader) repeat(step int, gone string) {
+// interrupt runs the command of a step that waits for later ones, and ends it once it has had the time to show the page's output.
+func (r *reader) interrupt(step int) {
 	r.t.Helper()
 	a := r.take(step)[0]
-	if strings.Contains(a.Line, "--watch") { // it would run until Ctrl-C
-		a.Line = "timeout 3 " + a.Line
-	}
-	within(r.t, changeTimeout, fmt.Sprintf("%s shows %q", a.Line, a.Output), func() error {
-		if output := r.machineOf(a).sh(a.Line + "; true"); !a.Explains(output) || strings.Contains(output, gone) {
-			return fmt.Errorf("it shows\n%s", output)
-		}
-		return nil
-	})
+	a.Line = "timeout 45 " + a.Line + "; true"
+	r.perform(a)
 }
 
 // machineOf returns the machine that a prompt names, or else the first.

@@ -28,6 +28,13 @@ type Plan struct {
 	Rings          []RingPlan `json:"rings"`
 	// Risks holds the reasons for which the change is refused unless the operator insists.
 	Risks []string `json:"risks"`
+	// losses holds those of them that follow from failed disks, whatever else the change does.
+	losses []string
+}
+
+// Avoidable returns the risks that more machines or disks would remove.
+func (p *Plan) Avoidable() []string {
+	return slices.DeleteFunc(slices.Clone(p.Risks), func(risk string) bool { return slices.Contains(p.losses, risk) })
 }
 
 // RingPlan says which failures a ring survives.
@@ -154,12 +161,14 @@ func (p *Plan) addRisks(name string, before placement, after RingPlan, need Tole
 		}
 		return
 	}
+	known := len(p.Risks)
 	switch least := before.without(r.failed()).survivors(); {
 	case least < need.Data:
 		risk("would lose data: some partitions have only %d of the %d replicas that they need on other disks", least, need.Data)
 	case least < swift.Majority(r.Replicas):
 		risk(`would have partitions without a majority of their replicas, which can lack recent writes and need "apus repair-voters"`)
 	}
+	p.losses = append(p.losses, p.Risks[known:]...)
 	machines, zones := before.tolerance(need, byMachine), before.tolerance(need, byZone)
 	switch {
 	case after.Machines.Data < machines.Data:

@@ -83,6 +83,7 @@ func commands() []command {
 		{"set-certificate", "CERT [KEY]", "Serve HTTPS with a certificate that the cluster distributes to every machine, or renew it", 1, 2, (*session).certificateCommand},
 		{"pause", "", "Keep the reconciler from changing the rings", 0, 0, (*session).pauseCommand},
 		{"resume", "", "Let the reconciler go on, or change its pace", 0, 0, (*session).resumeCommand},
+		{"recover", "[LOST...]", "Restore the agents' quorum after most machines have failed, and replace those that are lost for good", 0, -1, (*session).recoverCommand},
 		{"adopt", "[BUILDERS]", "Take over a cluster that was set up by hand, from a directory with its builder files", 0, 1, (*session).adoptCommand},
 		{"export", "DIR", "Write the builders, rings and configuration files to a new directory", 1, 1, (*session).exportCommand},
 		{"release", "", "Stop managing the cluster, and hand its files back", 0, 0, (*session).releaseCommand},

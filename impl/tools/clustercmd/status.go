@@ -201,7 +201,8 @@ func (st *Status) addMachines(doc *cluster.Document, statuses map[string]agent.S
 		st.Machines = append(st.Machines, m)
 	}
 	if leader.ID == 0 && !doc.Released {
-		problem("the agents have no leader, so the cluster cannot be changed; the servers do not need one")
+		problem("the agents have no leader, so the cluster cannot be changed; the servers do not need one. " +
+			`If most machines are lost, run "apus cluster recover"`)
 	}
 }
 

@@ -178,7 +178,7 @@ func (o *Operator) recoverQuorum(ctx context.Context, rng *rand.Rand) {
 	if o.givingUp = len(members) == 3 && len(o.policies) == 1 && rng.IntN(3) == 0; o.givingUp {
 		o.unlocked(o.clients.ForgetData)
 	}
-	o.adopt(ctx, survivors)
+	o.adopt(ctx, rng, survivors)
 	for _, m := range lost {
 		m.dead, m.excluded = o.givingUp, true
 		away, unnoticed := between(rng, 0, time.Minute), between(rng, 0, 90*time.Second)
@@ -203,19 +203,29 @@ func (o *Operator) recoverQuorum(ctx context.Context, rng *rand.Rand) {
 // ExportPrefix begins the name of each directory to which the operator exports the configuration.
 const ExportPrefix = "/rescue"
 
-// adopt exports the cluster's files on the survivor with the newest, erases the agents of all, and starts a new one there.
-func (o *Operator) adopt(ctx context.Context, survivors []*machine) {
+// adopt starts a new agent on the survivor with the newest files, and erases the agents of the others. The operator uses
+// "recover", or the commands that it consists of.
+func (o *Operator) adopt(ctx context.Context, rng *rand.Rand, survivors []*machine) {
 	first := slices.MaxFunc(survivors, func(a, b *machine) int { return int(o.savedVersion(a)) - int(o.savedVersion(b)) })
-	rescue := o.unique(ExportPrefix)
-	steps := []func() (int, string){func() (int, string) { return o.noted(ctx, first, "export "+rescue) }}
 	for _, m := range survivors {
 		m.excluded = true
-		steps = append(steps, func() (int, string) { return o.noted(ctx, m, "reset --force --keep-files") })
 	}
-	steps = append(steps, func() (int, string) {
-		o.renewIdentity(first, o.history.recoveries()+1)
-		return o.noted(ctx, first, "adopt --replace-config --address "+first.ip+" "+rescue)
-	})
+	var steps []func() (int, string)
+	rescue, recovered := o.unique(ExportPrefix), rng.IntN(3) > 0 && o.recoverAgents(ctx, first)
+	if !recovered {
+		steps = append(steps, func() (int, string) { return o.noted(ctx, first, "export "+rescue) })
+	}
+	for _, m := range survivors {
+		if m != first || !recovered {
+			steps = append(steps, func() (int, string) { return o.noted(ctx, m, "reset --force --keep-files") })
+		}
+	}
+	if !recovered {
+		steps = append(steps, func() (int, string) {
+			o.renewIdentity(first, o.history.recoveries()+1)
+			return o.noted(ctx, first, "adopt --replace-config --address "+first.ip+" "+rescue)
+		})
+	}
 	for _, step := range steps {
 		if code, output := step(); code != tools.ExitOK {
 			o.fail("convergence", "a step of the recovery has failed: %s", output)
@@ -230,8 +240,43 @@ func (o *Operator) adopt(ctx context.Context, survivors []*machine) {
 	}
 }
 
-// repairVoters makes the surviving replicas authoritative, once the lost machines have left the rings.
+// recoverAgents reports whether "recover" has started a new group of agents. It refuses while the survivors have a quorum, or a leader
+// that has not noticed its loss yet.
+func (o *Operator) recoverAgents(ctx context.Context, on *machine) bool {
+	for range 3 {
+		if o.sleep(pollInterval); !o.succeeds(ctx, on, "recover --dry-run") {
+			continue
+		}
+		old := on.identity
+		if o.renewIdentity(on, o.history.recoveries()+1); o.succeeds(ctx, on, "recover --yes") {
+			o.world.Mark("managed: recover starts a new group")
+			return true
+		}
+		on.identity, on.joins = old, on.joins-1
+	}
+	return false
+}
+
+func (o *Operator) succeeds(ctx context.Context, m *machine, line string, more ...string) bool {
+	code, _ := o.noted(ctx, m, line, more...)
+	return code == tools.ExitOK
+}
+
+// repairVoters makes the surviving replicas authoritative, once the lost machines have left the rings. "recover" does that, unless the
+// operator's own "remove --failed" makes its plan outdated.
 func (o *Operator) repairVoters(ctx context.Context, on *machine, lost []*machine) {
+	var addresses []string
+	for _, m := range lost {
+		addresses = append(addresses, m.ip)
+	}
+	limited, cancel := context.WithTimeout(ctx, convergenceBound)
+	defer cancel()
+	if o.isMember(on) && o.succeeds(limited, on, "recover --yes", addresses...) {
+		o.world.Mark("managed: recover repairs the voters")
+		return
+	} else if limited.Err() != nil {
+		o.failWith(o.describe(ctx), "convergence", "apus cluster recover has not ended after %v", convergenceBound)
+	}
 	o.await(convergenceBound, func() bool {
 		return !slices.ContainsFunc(lost, func(m *machine) bool { return o.history.inRings(m.ip) })
 	})
