@@ -29,6 +29,7 @@ import (
 	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/quorum"
 	"apus/impl/storage/devices"
+	"apus/impl/storage/voterindex"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -45,6 +46,7 @@ type Server struct {
 	reservations *reservations
 	votersParser caspaxos.Parser
 	memberships  voters.Cache
+	voterIndexes voterindex.Cache
 	readOnly     devices.ReadOnlyCheck
 }
 

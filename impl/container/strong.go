@@ -36,7 +36,7 @@ func (s *Server) votersOf(req *web.Request) (d voters.Device, partition string, 
 	if _, err := strconv.ParseUint(partition, 10, 32); err != nil {
 		return d, "", web.Plain(http.StatusBadRequest, "Invalid path: %s", swift.QuotePath(req.Path))
 	}
-	return voters.Device{FS: s.Host.FS, Path: path.Join(s.Devices(), device), Parser: &s.votersParser}, partition, s.CheckDevice(device)
+	return voters.Device{FS: s.Host.FS, Path: path.Join(s.Devices(), device), Parser: &s.votersParser, Indexes: &s.voterIndexes}, partition, s.CheckDevice(device)
 }
 
 // isOutdated reports whether a proxy must not write the state of a mounted device back to the other replicas.

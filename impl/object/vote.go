@@ -32,6 +32,10 @@ func (c *call) vote(_ context.Context) *web.Response {
 	}
 	var result caspaxos.Response
 	switch {
+	case req.WantIndex:
+		result, err = c.dev.VoterIndex(c.policy, &req)
+	case req.Batch != nil:
+		result, err = c.dev.VoteBatch(c.policy, &req)
 	case req.Survey:
 		result, err = c.dev.Survey(c.policy, c.part, &req)
 	case c.obj == nil:

@@ -17,14 +17,16 @@ import (
 	"apus/impl/host"
 	"apus/impl/host/statcache"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/storage/voterindex"
 	"apus/impl/swift"
 )
 
 // Device is the voting state of the device with a path.
 type Device struct {
-	FS     host.FS
-	Path   string
-	Parser *caspaxos.Parser // may be nil
+	FS      host.FS
+	Path    string
+	Parser  *caspaxos.Parser  // may be nil
+	Indexes *voterindex.Cache // needed only to respond with the index
 }
 
 func (d Device) dir() string { return path.Join(d.Path, "ballots", dataDir) }
@@ -103,54 +105,137 @@ func (d Device) readCached(cache *Cache, partition string) caspaxos.Membership {
 
 // Vote handles a membership request, and returns once the outcome is durable.
 func (d Device) Vote(partition string, req *caspaxos.Request) (resp caspaxos.Response, err error) {
-	if req.Survey {
-		return d.survey(partition, req)
-	}
-	if req.Op != caspaxos.OpQuery {
-		unlock, err := d.lock()
+	switch {
+	case req.WantIndex:
+		index, err := d.Indexes.Read(d.FS, d.dir(), d.Parser)
 		if err != nil {
 			return resp, err
 		}
+		return index.Response(req), nil
+	case req.Batch != nil:
+		return d.voteBatch(req)
+	}
+	results, err := d.voteAll([]string{partition}, []caspaxos.Request{*req})
+	if len(results) > 0 {
+		resp = *results[0]
+	}
+	return resp, err
+}
+
+func (d Device) voteBatch(req *caspaxos.Request) (resp caspaxos.Response, err error) {
+	requests, err := req.Unbatch()
+	if err != nil {
+		return resp, swift.E("voters.Vote", "", swift.Invalid, err)
+	}
+	var partitions []string
+	for _, p := range req.Batch.Partitions {
+		partitions = append(partitions, strconv.FormatUint(uint64(p), 10))
+	}
+	resp.Batch, err = d.voteAll(partitions, requests)
+	resp.Done = err == nil
+	return resp, err
+}
+
+// voteAll handles one request for each of some partitions. All have the same operation.
+func (d Device) voteAll(partitions []string, requests []caspaxos.Request) (results []*caspaxos.Response, err error) {
+	writes := len(requests) > 0 && requests[0].Op != caspaxos.OpQuery && !requests[0].Survey
+	if writes {
+		unlock, err := d.lock()
+		if err != nil {
+			return nil, err
+		}
 		defer unlock()
+	}
+	var changed []file
+	done := false
+	for i, partition := range partitions {
+		resp, text, err := d.handle(partition, &requests[i])
+		if err != nil {
+			return nil, err
+		}
+		if results, done = append(results, &resp), done || resp.Done; text != nil {
+			changed = append(changed, file{partition, text})
+		}
+	}
+	if len(changed) > 0 || writes && done { // even without a change, an earlier attempt may have failed after its rename
+		err = d.replace(changed)
+	}
+	return results, err
+}
+
+// handle applies a request. It returns the new content of the partition's file, or nil if that is unchanged.
+func (d Device) handle(partition string, req *caspaxos.Request) (resp caspaxos.Response, text []byte, err error) {
+	if req.Survey {
+		resp, err = d.survey(partition, req)
+		return resp, nil, err
 	}
 	m, err := d.load(partition)
 	if err == nil && req.Op == caspaxos.OpOffer {
 		m.NewestRing, err = d.RingVersion().Newest()
 	}
 	if err != nil {
-		return resp, err
+		return resp, nil, err
 	}
 	resp = m.Handle(req, "", caspaxos.State{}, swift.Timestamp{})
-	if changes, _ := m.Changes(0); len(changes) > 0 {
-		if err := assert.Check(req.Op != caspaxos.OpQuery, "a query, which takes no lock, changes no membership"); err != nil {
-			return resp, err
-		}
-		err = d.replace(partition, m.Marshal())
-	} else if req.Op != caspaxos.OpQuery && resp.Done { // an earlier attempt may have failed after its rename
-		err = d.FS.SyncDir(d.dir())
+	if changes, _ := m.Changes(0); len(changes) == 0 {
+		return resp, nil, nil
 	}
-	return resp, err
+	if err := assert.Check(req.Op != caspaxos.OpQuery, "a query, which takes no lock, changes no membership"); err != nil {
+		return resp, nil, err
+	}
+	text = m.Marshal()
+	_, err = d.Parser.Parse(text, "")
+	return resp, text, assert.Check(err == nil, "a stored membership can be read back", err)
 }
 
-// replace makes a file durable before it appears under its name, and the name before it returns.
-func (d Device) replace(partition string, text []byte) error {
-	_, err := d.Parser.Parse(text, "")
-	if err := assert.Check(err == nil, "a stored membership can be read back", err); err != nil {
+type file struct {
+	partition string
+	text      []byte
+}
+
+// replace makes files durable before they appear under their names, and the names before it returns.
+func (d Device) replace(files []file) error {
+	if err := d.writeTemporary(files); err != nil {
 		return err
 	}
-	tmp := path.Join(d.dir(), ".new")
-	f, err := d.FS.OpenFile(tmp, host.ReadWrite|host.Create, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(text, 0)
-	if err = errors.Join(err, f.Truncate(int64(len(text))), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := d.FS.Rename(tmp, path.Join(d.dir(), partition)); err != nil {
-		return err
+	for i, f := range files {
+		if err := d.FS.Rename(d.temporary(i), path.Join(d.dir(), f.partition)); err != nil {
+			return err
+		}
 	}
 	return d.FS.SyncDir(d.dir())
+}
+
+func (d Device) temporary(i int) string { return path.Join(d.dir(), ".new"+strconv.Itoa(i)) }
+
+// writeTemporary durably writes the files under temporary names. Several share one sync if the system allows it.
+func (d Device) writeTemporary(files []file) (err error) {
+	var open []host.File
+	defer func() {
+		for _, f := range open {
+			err = errors.Join(err, f.Close())
+		}
+	}()
+	for i, content := range files {
+		f, err := d.FS.OpenFile(d.temporary(i), host.ReadWrite|host.Create, 0o644)
+		if err != nil {
+			return err
+		}
+		open = append(open, f)
+		_, err = f.WriteAt(content.text, 0)
+		if err = errors.Join(err, f.Truncate(int64(len(content.text)))); err != nil {
+			return err
+		}
+	}
+	if len(open) > 1 {
+		if err := open[0].SyncAll(); !errors.Is(err, host.ErrUnsupported) { // it was open before all the writes
+			return err
+		}
+	}
+	for _, f := range open {
+		err = errors.Join(err, f.Sync())
+	}
+	return err
 }
 
 // WhileMounted is host.WhileMounted for a device that has voting state.

@@ -135,6 +135,11 @@
 // policies have no survey, since they keep data on handoffs and serve it with many devices down. There the
 // primaries must change at most once while the requests of a bootstrap are in flight.
 //
+// # Idle partitions
+//
+// A replicator polls only the partitions that are not steady according to the devices' indexes ([Index], [IsSteady]).
+// It creates the first voters of a new ring with one request for each device, step and [Batch] of partitions.
+//
 // # Repair
 //
 // If no quorum is left, an operator can replace the voters with "apus repair-voters". That keeps every

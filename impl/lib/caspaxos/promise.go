@@ -126,6 +126,9 @@ type Response struct {
 	// NewestRing and HasData are a device's objections to a Survey.
 	NewestRing int64 `json:"newest_ring,omitempty"`
 	HasData    bool  `json:"has_data,omitempty"`
+	// Index and Batch respond to the fields of the Request. A partition that has failed has nil in Batch.
+	Index *Index      `json:"index,omitempty"`
+	Batch []*Response `json:"batch,omitempty"`
 }
 
 // Response reports the device's state for a name. seen is the newest of the object's

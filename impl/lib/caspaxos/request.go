@@ -44,6 +44,12 @@ type Request struct {
 	Survey bool  `json:"survey,omitempty"`
 	Ring   int64 `json:"ring,omitempty"` // version of the sender's ring, for Survey and OpResign
 
+	// WantIndex and Batch, with OpQuery, make the request one for the device's Index, or for other partitions. Earlier
+	// releases only report their state. Digest is that of the index which the sender already has.
+	WantIndex bool   `json:"want_index,omitempty"`
+	Digest    string `json:"digest,omitempty"`
+	Batch     *Batch `json:"batch,omitempty"`
+
 	// Timeout, unless zero, shortens the sender's usual one. A device that exceeds it is not taken to be down.
 	Timeout time.Duration `json:"-"`
 

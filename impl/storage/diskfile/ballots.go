@@ -127,10 +127,14 @@ func (o *Object) MergeOtherPowers(power int) error {
 var errSplit = errors.New("the device has the voting state of a higher partition power; update the ring")
 
 // VotePartition handles a voting request that concerns an entire partition.
-func (d *Device) VotePartition(p *policy.Policy, partition uint32, a *caspaxos.Request) (resp caspaxos.Response, err error) {
+func (d *Device) VotePartition(p *policy.Policy, partition uint32, a *caspaxos.Request) (caspaxos.Response, error) {
+	return d.votePartition(p, partition, a, false)
+}
+
+func (d *Device) votePartition(p *policy.Policy, partition uint32, a *caspaxos.Request, batched bool) (resp caspaxos.Response, err error) {
 	const op = "diskfile.Vote"
 	file := d.ballotsFile(p, partition)
-	key := ballotsKey{policy: p, partition: partition, hash: firstHash(partition, a.Power), name: noName, power: a.Power}
+	key := ballotsKey{policy: p, partition: partition, hash: firstHash(partition, a.Power), name: noName, power: a.Power, batched: batched}
 	if a.Op == caspaxos.OpQuery {
 		m, err := d.readState(key)
 		if err != nil {

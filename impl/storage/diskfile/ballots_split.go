@@ -31,6 +31,7 @@ type ballotsTable struct {
 	dev    *Device
 	policy *policy.Policy
 	powers map[uint32]int // of the files, by partition; see power
+	names  []uint32       // in ascending order: the keys of powers, and perhaps former ones
 }
 
 // withBallotsTable calls do with the locked directory, in which no split is unfinished. Unless
@@ -62,9 +63,10 @@ func (d *Device) withBallotsTable(p *policy.Policy, create bool, do func(*ballot
 		case splitting:
 			unfinished = append(unfinished, uint32(n))
 		default:
-			t.powers[uint32(n)] = powerUnread
+			t.powers[uint32(n)], t.names = powerUnread, append(t.names, uint32(n))
 		}
 	}
+	slices.Sort(t.names)
 	slices.Sort(unfinished)
 	for _, part := range slices.Backward(unfinished) {
 		if err := t.finishSplit(part); err != nil {
@@ -197,15 +199,19 @@ func (t *ballotsTable) place(partition uint32, m *caspaxos.VoterState) error {
 	}
 	defer unlock()
 	t.powers[partition] = powerUnread
+	if at, listed := slices.BinarySearch(t.names, partition); !listed {
+		t.names = slices.Insert(t.names, at, partition)
+	}
 	return t.dev.rewriteBallots(file, m.Marshal())
 }
 
 // isDivided reports whether a file of a higher power covers part of a partition.
 func (t *ballotsTable) isDivided(partition uint32, power int) (bool, error) {
-	for _, other := range slices.Sorted(maps.Keys(t.powers)) {
-		for levels := 1; power+levels <= 32; levels++ {
+	for levels := 1; power+levels <= 32; levels++ {
+		first, _ := slices.BinarySearch(t.names, partition<<levels)
+		for _, other := range t.names[first:] {
 			if other>>levels != partition {
-				continue
+				break
 			}
 			if has, err := t.power(other); err != nil || has == power+levels {
 				return err == nil, err
@@ -284,6 +290,7 @@ type ballotsKey struct {
 	power     int    // a file of a lower power is split first
 	create    bool   // a missing file is created
 	loss      bool   // a corrupt file is discarded, as with create
+	batched   bool   // the caller calls voterindex.Touch
 }
 
 // lockedBallots is a locked ballots file and its content.

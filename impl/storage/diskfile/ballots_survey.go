@@ -4,6 +4,7 @@ import (
 	"apus/impl/lib/caspaxos"
 	"apus/impl/policy"
 	"apus/impl/storage/ringversion"
+	"apus/impl/storage/voterindex"
 )
 
 // RingVersion returns the record of the newest version of a policy's ring that the device has seen.
@@ -13,12 +14,16 @@ func (d *Device) RingVersion(p *policy.Policy) ringversion.Record {
 
 // Survey responds to a caspaxos.Survey of a partition.
 func (d *Device) Survey(p *policy.Policy, partition uint32, a *caspaxos.Request) (caspaxos.Response, error) {
-	resp, err := caspaxos.Surveyed{
-		RecordRing: d.RingVersion(p).Raise,
-		HasData:    func() (bool, error) { return d.hasFiles(p, partition, a.Power) },
-		Vote:       func(a *caspaxos.Request) (caspaxos.Response, error) { return d.VotePartition(p, partition, a) },
-	}.Handle(a)
+	resp, err := d.surveyed(p, partition, a.Power).Handle(a)
 	return resp, wrapError("diskfile.Survey", d.partitionDir(p, partition), err)
+}
+
+func (d *Device) surveyed(p *policy.Policy, partition uint32, power int) caspaxos.Surveyed {
+	return caspaxos.Surveyed{
+		RecordRing: d.RingVersion(p).Raise,
+		HasData:    func() (bool, error) { return d.hasFiles(p, partition, power) },
+		Vote:       func(a *caspaxos.Request) (caspaxos.Response, error) { return d.VotePartition(p, partition, a) },
+	}
 }
 
 // hasFiles reports whether any object of a partition has a file or a packed tombstone on the device. The partition's directory may
@@ -53,9 +58,13 @@ func (d *Device) handleVote(b *lockedBallots, k ballotsKey, a *caspaxos.Request,
 			return resp, err
 		}
 	}
+	before := b.state.Membership
 	err = d.updateBallots(b, func(m *caspaxos.VoterState) {
 		m.NewestRing = newestRing
 		resp = m.Handle(a, k.name, state.State, state.Newest)
 	})
+	if after := b.state.Membership; !k.batched && after.Generation != before.Generation && after.Standing() != before.Standing() {
+		voterindex.Touch(d.fs, d.ballotsDirOf(k.policy))
+	}
 	return resp, err
 }

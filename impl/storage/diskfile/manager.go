@@ -23,6 +23,7 @@ import (
 	"apus/impl/storage/ballast"
 	"apus/impl/storage/devices"
 	"apus/impl/storage/redolog"
+	"apus/impl/storage/voterindex"
 	"apus/impl/swift"
 )
 
@@ -91,6 +92,7 @@ type Manager struct {
 	SlotAbandoned func(device string)
 
 	ballotsParser caspaxos.Parser
+	voterIndexes  voterindex.Cache
 	opened        statcache.Cache[cachedFile]          // by hash directory
 	memberships   statcache.Cache[caspaxos.Membership] // of ballots files without promises
 	host          *host.Host
