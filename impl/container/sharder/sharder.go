@@ -3,6 +3,7 @@ package sharder
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"apus/impl/client/internalclient"
@@ -42,6 +43,7 @@ type Sharder struct {
 	auditedSince host.Stopwatch
 	// ordinary has the databases of the last pass that neither shard nor should. They are not opened until they change.
 	ordinary map[broker.Version]bool
+	quiet    sweep.Quiet
 
 	// Report, if set, receives the stats after each pass and every stats_interval during it.
 	Report func(Stats)
@@ -112,10 +114,10 @@ func (s *Sharder) runPass(ctx context.Context, pool *store.Pool) error {
 	p := &pass{Sharder: s, session: session, pool: pool, tally: newTally(s.events), stillWaiting: map[string]host.Stopwatch{}}
 	p.stillOrdinary = map[broker.Version]bool{}
 	began, reported := host.StartStopwatch(), host.StartStopwatch()
-	for replica := range session.Replicas(ctx) {
+	for replica := range session.Replicas(ctx, p.skipOrdinary) {
 		p.visit(ctx, replica)
 		if reported.Elapsed() >= s.statsInterval {
-			p.report(began.Elapsed())
+			p.report(ctx, slog.LevelInfo, began.Elapsed())
 			reported = host.StartStopwatch()
 		}
 	}
@@ -123,13 +125,14 @@ func (s *Sharder) runPass(ctx context.Context, pool *store.Pool) error {
 		return ctx.Err()
 	}
 	s.waiting, s.ordinary = p.stillWaiting, p.stillOrdinary
-	p.report(began.Elapsed())
+	visited := p.tally.values["visited"]
+	p.report(ctx, s.quiet.Level(visited["attempted"]+visited["failure"] == 0), began.Elapsed())
 	s.host.Log.Info(fmt.Sprintf("Container sharder cycle completed: %.02fs", began.Elapsed().Seconds()))
 	return nil
 }
 
-func (p *pass) report(elapsed time.Duration) {
-	p.tally.log(p.host.Log)
+func (p *pass) report(ctx context.Context, level slog.Level, elapsed time.Duration) {
+	p.tally.log(ctx, p.host.Log, level)
 	if p.Report != nil {
 		p.Report(Stats{Stats: p.session.Stats(), Sharding: p.tally.categories(p.candidatesLimit), Duration: elapsed})
 	}

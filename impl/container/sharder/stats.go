@@ -2,6 +2,7 @@ package sharder
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"math"
@@ -79,13 +80,13 @@ func (t *tally) time(category string, d time.Duration) {
 	v["min_time"], v["max_time"] = min(cmp.Or(v["min_time"], seconds), seconds), max(v["max_time"], seconds)
 }
 
-func (t *tally) log(log *slog.Logger) {
+func (t *tally) log(ctx context.Context, log *slog.Logger, level slog.Level) {
 	for _, row := range counters() {
 		var pairs []string
 		for _, key := range keysOf(row) {
 			pairs = append(pairs, fmt.Sprintf("%s:%.10g", key, t.values[row[0]][key]))
 		}
-		log.Info("Since the cycle began " + row[0] + " - " + strings.Join(pairs, " "))
+		log.Log(ctx, level, "Since the cycle began "+row[0]+" - "+strings.Join(pairs, " "))
 	}
 }
 

@@ -36,15 +36,22 @@ type visit struct {
 
 func (v *visit) isStrong() bool { return v.swift.Policies.IsStrong(v.info.Policy) }
 
+// skipOrdinary reports whether a database needed no sharding in the last pass, and has not changed.
+func (p *pass) skipOrdinary(replica replicator.Replica) bool {
+	version, known, err := p.pool.ContainerFile(replica.File).Version()
+	if err != nil || !known || !p.ordinary[version] {
+		return false
+	}
+	p.stillOrdinary[version] = true
+	p.tally.count("visited", "skipped", 1)
+	return true
+}
+
 func (p *pass) visit(ctx context.Context, replica replicator.Replica) {
 	v := &visit{pass: p, replica: replica, db: p.pool.ContainerFile(replica.File), log: p.host.Log.With("db", replica.File)}
-	version, known, err := v.db.Version()
-	if err == nil && known && p.ordinary[version] {
-		p.stillOrdinary[version] = true
-		p.tally.count("visited", "skipped", 1)
-		return
-	}
-	err = v.transact(ctx, v.db.View, func(x *broker.ContainerTx) (err error) {
+	var version broker.Version
+	known := false
+	err := v.transact(ctx, v.db.View, func(x *broker.ContainerTx) (err error) {
 		version, known, err = x.Version()
 		return err
 	})

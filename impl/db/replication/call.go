@@ -59,7 +59,8 @@ type MergeShardRanges struct{ Ranges []broker.ShardRange }
 // GetShardRanges requests all shard ranges of a container.
 type GetShardRanges struct{}
 
-// Versions requests the versions of the databases with these hashes in the partition.
+// Versions requests the versions of the databases with these hashes. A hash that is not in the request's
+// partition has its own and a slash before it.
 type Versions struct{ Hashes []string }
 
 // Unknown is an operation of a newer Swift.
@@ -241,6 +242,11 @@ func (a *arguments) hashes(i int) []string {
 	var hashes []string
 	a.decodeList(i, maxHashes, &hashes)
 	for _, h := range hashes {
+		if partition, hash, ok := strings.Cut(h, "/"); ok {
+			if _, err := strconv.ParseUint(partition, 10, 32); err == nil {
+				h = hash
+			}
+		}
 		if len(h) != 32 || strings.Trim(h, "0123456789abcdef") != "" {
 			a.fail(i, "a list of hashes")
 		}

@@ -68,7 +68,11 @@ func TestVersions(t *testing.T) {
 		require.NoError(t, n.database.UpdateMetadata(bg, broker.Metadata{"X": {Value: "y", Timestamp: at(5).Internal()}}, nil))
 		_, changed := n.call(call)
 		require.NotEqual(t, first, changed)
-		status, _ = n.call(body("versions", []string{"../../../etc"}))
-		require.Equal(t, 400, status)
+		_, elsewhere := n.call(body("versions", []string{"4000/" + n.hash, n.hash}))
+		require.Regexp(t, `^\["","\w+"\]$`, elsewhere)
+		for _, name := range []string{"../../../etc", "../" + n.hash, "1/../" + n.hash, "/" + n.hash} {
+			status, _ = n.call(body("versions", []string{name}))
+			require.Equal(t, 400, status, name)
+		}
 	}
 }

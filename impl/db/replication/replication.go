@@ -30,9 +30,10 @@
 //
 // # Versions
 //
-// An apus server also supports "versions", for many databases of one partition at once. It
+// An apus server also supports "versions", for many databases of one device at once. It
 // responds with a list of strings, each of which changes whenever its database does. A string
-// is empty if the database does not exist or has unmerged rows.
+// is empty if the database does not exist or has unmerged rows. Earlier releases respond with 400
+// unless all are in the request's partition; see [Versions].
 //
 // # Replicas being removed
 //
@@ -48,6 +49,7 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"strings"
 
 	"apus/impl/db/broker"
 	"apus/impl/db/store"
@@ -158,6 +160,10 @@ func (s *Server) database(device, partition, hash string) (d Database, c *store.
 func (s *Server) versions(device, partition string, hashes []string) (*web.Response, error) {
 	out := make([]string, len(hashes))
 	for i, hash := range hashes {
+		partition := partition
+		if own, rest, ok := strings.Cut(hash, "/"); ok {
+			partition, hash = own, rest
+		}
 		d, _ := s.database(device, partition, hash)
 		if v, known, err := d.Version(); err == nil && known {
 			out[i] = hex.EncodeToString(v[:])

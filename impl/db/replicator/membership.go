@@ -18,11 +18,35 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/ring"
+	"apus/impl/storage/voterindex"
 	"apus/impl/swift"
 )
 
 func (p *pass) voters(d *ring.Device) voters.Device {
 	return voters.Device{FS: p.host.FS, Path: path.Join(p.devices.Root, d.Device)}
+}
+
+func (r *Replicator) hasVoters() bool { return r.kind == containers && r.swift.Policies.HasStrong() }
+
+// bootstrapVoters creates the first voters of a new cluster. It leaves all errors to the passes.
+func (r *Replicator) bootstrapVoters(ctx context.Context) {
+	p, err := r.newPass(nil)
+	if err != nil {
+		return
+	}
+	defer p.client.Close()
+	if local, _ := r.machine.Local(r.host.Net, p.ring); len(local) > 0 {
+		r.tracker.AwaitStartup(ctx, p.ring, local, p.sendToServers(ctx))
+		r.tracker.Bootstrap(p.ring, local, p.sendToServers(ctx))
+	}
+}
+
+// sendToServers returns the function with which the tracker sends its requests.
+func (p *pass) sendToServers(ctx context.Context) voterindex.Send {
+	return func(id int, req *caspaxos.Request) (caspaxos.Response, bool) {
+		a, ok, _ := p.requestVote(ctx, id, 0, req)
+		return a, ok
+	}
 }
 
 // recordRing must precede the removal of handoffs. A proxy with an older ring could otherwise take their
@@ -47,8 +71,13 @@ const membershipBudget = 30 * time.Second
 func (p *pass) updateMemberships(ctx context.Context) {
 	var steps, catchUps []func()
 	down := map[string]bool{} // servers that have not responded in this pass
+	track := p.tracker.Bootstrap
+	if p.overrides.Any() {
+		track = p.tracker.Update
+	}
+	view := track(p.ring, p.local, p.sendToServers(ctx))
 	for _, self := range p.local {
-		for _, number := range p.ring.PartitionsOf(self) {
+		for _, number := range view.Pending(self) {
 			if p.overrides.Partition(number) { // also with handoffs_only
 				steps = append(steps, func() { catchUps = append(catchUps, p.advance(ctx, self, number, down)...) })
 			}
@@ -69,7 +98,11 @@ func runWithinBudget(ctx context.Context, work []func()) {
 func (p *pass) handOverAll(ctx context.Context) {
 	var steps []func()
 	down := map[string]bool{}
+	view := p.tracker.Update(p.ring, p.local, p.sendToServers(ctx))
 	for _, self := range p.local {
+		if view.IsTidy(self) {
+			continue
+		}
 		numbers, err := p.voters(self).Partitions()
 		if err != nil {
 			p.host.Log.Error("cannot list the voter memberships of a device", "device", self.Device, "error", err.Error())
@@ -145,34 +178,39 @@ func (p *pass) advance(ctx context.Context, self *ring.Device, number uint32, do
 
 func (p *pass) maintainer(ctx context.Context, self *ring.Device, partition uint32, down map[string]bool) *caspaxos.Maintainer {
 	m := &caspaxos.Maintainer{Ring: p.ring.Info().Version, Self: self.ID, Bootstrap: true, Others: p.ring.NonPrimaryIDs(partition)}
-	m.Address, m.Absences = p.ring.Location, &p.absences
-	for _, d := range p.ring.Primaries(partition) {
-		m.IDs = append(m.IDs, d.ID)
-	}
-	slices.Sort(m.IDs)
+	m.IDs, m.Address, m.Absences = voterindex.PrimaryIDs(p.ring, partition), p.ring.Location, &p.tracker.Absences
 	m.Send = func(id int, req *caspaxos.Request) (a caspaxos.Response, ok bool) {
-		to := p.ring.Slots()[id]
 		if req.Device, req.Power = id, p.ring.PartPower(); id == self.ID {
 			a, err := p.voters(self).Vote(partitionName(partition), req)
 			return a, err == nil
 		}
-		body, err := json.Marshal(req)
-		if err != nil || down[to.ReplicationAddr()] {
-			return a, false
+		if addr := p.ring.Slots()[id].ReplicationAddr(); !down[addr] {
+			a, ok, down[addr] = p.requestVote(ctx, id, partition, req)
 		}
-		ctx, cancel := req.Context(ctx)
-		defer cancel()
-		resp, err := p.client.Do(ctx, &backend.Request{
-			Method: caspaxos.MethodVote, Addr: to.ReplicationAddr(), Path: "/" + to.Device + "/" + partitionName(partition),
-			Header: http.Header{"User-Agent": {p.kind.name + "-replicator"}}, Body: bytes.NewReader(body), ContentLength: int64(len(body)),
-		})
-		if down[to.ReplicationAddr()] = err != nil && ctx.Err() == nil; err != nil {
-			return a, false
-		}
-		text, err := resp.ReadAll(maxResponseSize)
-		return a, err == nil && resp.Status == http.StatusOK && json.Unmarshal(text, &a) == nil
+		return a, ok
 	}
 	return m
+}
+
+// requestVote sends a VOTE request to the server of a device. down reports that the server has not responded.
+func (p *pass) requestVote(ctx context.Context, id int, partition uint32, req *caspaxos.Request) (a caspaxos.Response, ok, down bool) {
+	to := p.ring.Slots()[id]
+	req.Device, req.Power = id, p.ring.PartPower()
+	body, err := json.Marshal(req)
+	if err != nil {
+		return a, false, false
+	}
+	ctx, cancel := req.Context(ctx)
+	defer cancel()
+	resp, err := p.client.Do(ctx, &backend.Request{
+		Method: caspaxos.MethodVote, Addr: to.ReplicationAddr(), Path: "/" + to.Device + "/" + partitionName(partition),
+		Header: http.Header{"User-Agent": {p.kind.name + "-replicator"}}, Body: bytes.NewReader(body), ContentLength: int64(len(body)),
+	})
+	if err != nil {
+		return a, false, ctx.Err() == nil
+	}
+	text, err := resp.ReadAll(voterindex.MaxResponseSize)
+	return a, err == nil && resp.Status == http.StatusOK && json.Unmarshal(text, &a) == nil, false
 }
 
 // errNotYet marks the errors of syncFully that are not caused by a fault of the local device.

@@ -38,19 +38,20 @@ func (p *pass) run(ctx context.Context) error {
 		return err
 	}
 	p.host.Log.Info("Beginning replication run")
-	if p.kind == containers && p.swift.Policies.HasStrong() {
+	if p.hasVoters() {
 		p.handOverAll(ctx)
 	}
 	p.replicateAll(ctx, p.jobs(ctx))
 	p.replicateAll(ctx, slices.Values(p.queues.take()))
-	if p.kind == containers && p.swift.Policies.HasStrong() {
+	if p.hasVoters() {
 		p.updateMemberships(ctx)
 	} else if p.kind == containers {
 		p.endMemberships()
 	}
 	p.full.log(p.host.Log)
-	p.host.Log.Info("Replication run OVER")
-	stats := p.tally.end(p.host)
+	level := p.quiet.Level(p.tally.snapshot().isIdle())
+	p.host.Log.Log(ctx, level, "Replication run OVER")
+	stats := p.tally.end(ctx, p.host, level)
 	if p.syncCache != nil && ctx.Err() == nil {
 		p.syncCache.startNextPass()
 	}

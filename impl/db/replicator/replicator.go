@@ -45,10 +45,11 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/panics"
 	"apus/impl/ring"
-	"apus/impl/storage/devices"
 	"apus/impl/storage/health"
 	"apus/impl/storage/sweep"
+	"apus/impl/storage/voterindex"
 	"apus/impl/swift"
 )
 
@@ -80,7 +81,8 @@ type Replicator struct {
 	events    *event.Sink
 	broker    store.Config
 	syncCache *syncCache // nil if there is only one pass
-	absences  devices.Absences
+	quiet     sweep.Quiet
+	tracker   voterindex.Tracker
 
 	Observer health.Observer // may be nil
 	// Report, if set, receives the stats of each pass.
@@ -130,12 +132,15 @@ func newReplicator(k kind, h *host.Host, sw *config.Swift, opts *config.Section,
 }
 
 // Run makes a pass every interval until ctx ends. The first pass starts after a random part of
-// the interval.
+// the interval, but missing voters are created at once.
 func (r *Replicator) Run(ctx context.Context) error {
 	r.ClearOverrides()
 	r.syncCache = newSyncCache()
 	pool := r.NewPool()
 	defer pool.Close()
+	if r.hasVoters() {
+		panics.Run(r.host.Log, "a pass", func() { r.bootstrapVoters(ctx) })
+	}
 	sweep.Every(ctx, r.interval, r.host.Log, r.events, func() error {
 		err := r.runPass(ctx, pool)
 		if err != nil && ctx.Err() == nil {

@@ -57,12 +57,13 @@ func (s *Session) Client() *backend.Client { return s.p.client }
 // Stats returns the results of the session's replication so far.
 func (s *Session) Stats() Stats { return s.p.tally.snapshot() }
 
-// Replicas yields the local databases, at most databases_per_second.
-func (s *Session) Replicas(ctx context.Context) iter.Seq[Replica] {
+// Replicas yields the local databases for which skip is false, at most databases_per_second.
+func (s *Session) Replicas(ctx context.Context, skip func(Replica) bool) iter.Seq[Replica] {
 	return func(yield func(Replica) bool) {
 		pace := newPacer(s.p.perSecond)
 		for j := range s.p.jobs(ctx) {
-			if pace.wait(ctx) != nil || !yield(Replica{j.device, j.part.number, j.file}) {
+			r := Replica{j.device, j.part.number, j.file}
+			if !skip(r) && (pace.wait(ctx) != nil || !yield(r)) {
 				return
 			}
 		}

@@ -1,7 +1,9 @@
 package replicator
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -30,6 +32,11 @@ type Stats struct {
 
 	Elapsed time.Duration `json:"-"`
 	Ended   time.Time     `json:"-"`
+}
+
+// isIdle reports whether the pass has changed nothing, and nothing has failed.
+func (s Stats) isIdle() bool {
+	return s.Failure+s.Rsync+s.Diff+s.DiffCapped+s.RemoteMerge+s.Remove+s.TSRepl == 0
 }
 
 // tally counts the stats of a pass and emits the corresponding metrics.
@@ -99,17 +106,17 @@ func (t *tally) snapshot() Stats {
 	return t.mu.Stats
 }
 
-// end returns the final stats and logs them in Swift's format.
-func (t *tally) end(h *host.Host) Stats {
+// end returns the final stats and logs them in Swift's format, all but the first line at the given level.
+func (t *tally) end(ctx context.Context, h *host.Host, level slog.Level) Stats {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.mu.Stats
 	s.Elapsed, s.Ended = t.watch.Elapsed(), h.Clock.Now()
 	seconds := s.Elapsed.Seconds()
 	h.Log.Info(fmt.Sprintf("Attempted to replicate %d dbs in %.5f seconds (%.5f/s)", s.Attempted, seconds, float64(s.Attempted)/(seconds+1e-7)))
-	h.Log.Info(fmt.Sprintf("Removed %d dbs", s.Remove))
-	h.Log.Info(fmt.Sprintf("%d successes, %d failures", s.Success, s.Failure))
-	h.Log.Info(fmt.Sprintf("diff:%d diff_capped:%d empty:%d hashmatch:%d no_change:%d remote_merge:%d rsync:%d ts_repl:%d",
+	h.Log.Log(ctx, level, fmt.Sprintf("Removed %d dbs", s.Remove))
+	h.Log.Log(ctx, level, fmt.Sprintf("%d successes, %d failures", s.Success, s.Failure))
+	h.Log.Log(ctx, level, fmt.Sprintf("diff:%d diff_capped:%d empty:%d hashmatch:%d no_change:%d remote_merge:%d rsync:%d ts_repl:%d",
 		s.Diff, s.DiffCapped, s.Empty, s.HashMatch, s.NoChange, s.RemoteMerge, s.Rsync, s.TSRepl))
 	return s
 }

@@ -5,7 +5,8 @@ import (
 	"crypto/md5"
 	"encoding/binary"
 	"encoding/json"
-	"fmt"
+	"maps"
+	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -18,7 +19,7 @@ import (
 
 // Replicas that were in sync and have not changed on any device need no new comparison. So a
 // long-running daemon remembers a fingerprint of each such set of replicas, and requests only
-// the versions of the replicas on other apus nodes, a partition at a time. No database is
+// the versions of the replicas on other apus nodes, many at a time. No database is
 // opened for that. Every fullPassInterval all databases are replicated anyway, if only to
 // reclaim the tombstones that have expired.
 const fullPassInterval = time.Hour
@@ -32,6 +33,7 @@ type syncCache struct {
 		sync.Mutex
 		prev, next   map[fingerprint]bool // found in sync in the last pass, and in this one
 		apusNodes    map[string]bool      // nodes that support "versions", by address
+		earlier      map[string]bool      // nodes that support it only for one partition at a time
 		unresponsive map[string]bool      // nodes that failed to respond in this pass
 	}
 	fullPass      bool // this pass skips nothing
@@ -41,6 +43,7 @@ type syncCache struct {
 func newSyncCache() *syncCache {
 	m := &syncCache{fullPass: true, sinceFullPass: host.StartStopwatch()}
 	m.mu.next, m.mu.apusNodes, m.mu.unresponsive = map[fingerprint]bool{}, map[string]bool{}, map[string]bool{}
+	m.mu.earlier = map[string]bool{}
 	return m
 }
 
@@ -52,6 +55,7 @@ func (m *syncCache) startNextPass() {
 	clear(m.mu.unresponsive)
 	if m.fullPass = m.sinceFullPass.Elapsed() >= fullPassInterval; m.fullPass {
 		m.sinceFullPass = host.StartStopwatch()
+		clear(m.mu.earlier)
 	}
 }
 
@@ -93,80 +97,102 @@ func (m *syncCache) markUnresponsive(addr string) {
 	m.mu.unresponsive[addr] = true
 }
 
-// skipUnchanged drops the jobs of a partition whose replicas were in sync and have not
-// changed.
+func (m *syncCache) markEarlierRelease(addr string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.earlier[addr] = true
+}
+
+func (m *syncCache) isEarlierRelease(addr string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.earlier[addr]
+}
+
+// skipUnchanged drops the jobs of a device whose replicas were in sync and have not changed.
 func (p *pass) skipUnchanged(ctx context.Context, jobs []job) []job {
-	if p.syncCache == nil || len(jobs) == 0 {
+	if p.syncCache == nil {
 		return jobs
 	}
-	device, number := jobs[0].device, jobs[0].part.number
-	nodes := p.ring.Primaries(number)
-	if !slices.Contains(nodes, device) || !p.fingerprints(ctx, jobs, nodes) {
-		return jobs
-	}
+	p.fingerprints(ctx, jobs)
 	return slices.DeleteFunc(jobs, func(j job) bool {
 		if j.fingerprint == nil || !p.syncCache.wasInSync(*j.fingerprint) {
 			return false
 		}
-		p.tally.skipped(len(nodes) - 1)
+		p.tally.skipped(len(p.ring.Primaries(j.part.number)) - 1)
 		j.part.done(outcome{held: true})
 		return true
 	})
 }
 
-// fingerprints sets the fingerprint of each job whose versions are all known. It returns false
-// if a node does not report versions.
-func (p *pass) fingerprints(ctx context.Context, jobs []job, nodes []*ring.Device) bool {
-	hashes := make([]string, len(jobs))
-	sums := make([][]byte, len(jobs)) // nil: not known
-	for i, j := range jobs {
-		hashes[i] = strings.TrimSuffix(path.Base(j.file), ".db")
-		if v, known, err := p.open(j.file).Version(); err == nil && known {
-			sums[i] = v[:]
-		}
-	}
-	for _, n := range nodes {
-		if n == jobs[0].device {
+// fingerprints sets the fingerprint of each job that is on a primary, and whose versions are all known.
+func (p *pass) fingerprints(ctx context.Context, jobs []job) {
+	sums := map[string][]byte{} // by file
+	shared := map[int][]job{}   // by the ID of another primary
+	for _, j := range jobs {
+		nodes := p.ring.Primaries(j.part.number)
+		if !slices.Contains(nodes, j.device) {
 			continue
 		}
-		versions, err := p.versions(ctx, n, jobs[0], hashes)
-		if err != nil {
-			return false
-		}
-		for i, v := range versions {
-			if v == "" {
-				sums[i] = nil
-			}
-			if sums[i] != nil {
-				sums[i] = append(binary.BigEndian.AppendUint32(sums[i], uint32(n.ID)), v...)
+		if v, known, err := p.open(j.file).Version(); err == nil && known {
+			sums[j.file] = v[:]
+			for _, n := range slices.DeleteFunc(nodes, func(n *ring.Device) bool { return n == j.device }) {
+				shared[n.ID] = append(shared[n.ID], j)
 			}
 		}
 	}
-	for i, sum := range sums {
-		if sum != nil {
-			f := fingerprint(md5.Sum(sum))
-			jobs[i].fingerprint = &f
+	for _, id := range slices.Sorted(maps.Keys(shared)) {
+		versions := p.versions(ctx, p.ring.Slots()[id], shared[id])
+		for i, j := range shared[id] {
+			if sum, known := sums[j.file]; known && i < len(versions) && versions[i] != "" {
+				sums[j.file] = append(binary.BigEndian.AppendUint32(sum, uint32(id)), versions[i]...)
+			} else {
+				delete(sums, j.file)
+			}
 		}
 	}
-	return true
+	for i, j := range jobs {
+		if sum, known := sums[j.file]; known {
+			jobs[i].fingerprint = new(fingerprint(md5.Sum(sum)))
+		}
+	}
 }
 
-// versions requests a node's versions of databases in one partition.
-func (p *pass) versions(ctx context.Context, node *ring.Device, of job, hashes []string) (versions []string, err error) {
-	x := &peer{dbTask: &dbTask{pass: p, job: of, homePart: of.part.number}, node: node}
-	if !p.syncCache.canQuery(x.addr()) {
-		return nil, fmt.Errorf("%s does not report versions", x.addr())
-	}
-	resp, text, err := x.rpc(ctx, 0, "versions", hashes)
-	if err == nil {
-		if !resp.OK() {
-			err = fmt.Errorf("%s responded with status %d", x.addr(), resp.Status)
-		} else if err = json.Unmarshal(text, &versions); err == nil && len(versions) != len(hashes) {
-			err = fmt.Errorf("%s returned %d versions instead of %d", x.addr(), len(versions), len(hashes))
+// versions returns a node's versions of the databases of some jobs. After an error it returns only the first ones.
+func (p *pass) versions(ctx context.Context, node *ring.Device, jobs []job) (all []string) {
+	for addr := node.ReplicationAddr(); len(all) < len(jobs) && p.syncCache.canQuery(addr); {
+		next := jobs[len(all):]
+		other := slices.IndexFunc(next, func(j job) bool { return j.part != next[0].part })
+		if other > 0 && p.syncCache.isEarlierRelease(addr) {
+			next, other = next[:other], -1
+		}
+		switch versions, status := p.requestVersions(ctx, node, next); {
+		case len(versions) == len(next):
+			all = append(all, versions...)
+		case status == http.StatusBadRequest && other > 0:
+			p.syncCache.markEarlierRelease(addr)
+		default:
+			p.syncCache.markUnresponsive(addr)
 		}
 	}
-	if err != nil {
-		p.syncCache.markUnresponsive(x.addr())
+	return all
+}
+
+// requestVersions sends one "versions" call. The status is 0 if there is no response.
+func (p *pass) requestVersions(ctx context.Context, node *ring.Device, jobs []job) (versions []string, status int) {
+	hashes := make([]string, len(jobs))
+	for i, j := range jobs {
+		if hashes[i] = strings.TrimSuffix(path.Base(j.file), ".db"); j.part != jobs[0].part {
+			hashes[i] = partitionName(j.part.number) + "/" + hashes[i]
+		}
 	}
-	return versions, err
+	x := &peer{dbTask: &dbTask{pass: p, job: jobs[0], homePart: jobs[0].part.number}, node: node}
+	resp, text, err := x.rpc(ctx, 0, "versions", hashes)
+	if err != nil {
+		return nil, 0
+	}
+	if !resp.OK() || json.Unmarshal(text, &versions) != nil {
+		return nil, resp.Status
+	}
+	return versions, resp.Status
 }

@@ -1,6 +1,7 @@
 package replicator
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -51,6 +52,35 @@ func TestSyncCacheNoticesPeerChange(t *testing.T) {
 				}
 				require.Equal(t, []string{"new", "o"}, n.names("c"))
 			})
+		})
+	}
+}
+
+// An idle pass takes one request for each peer, or one for each partition if the peer runs an earlier release.
+func TestIdlePassRequestsOnlyVersions(t *testing.T) {
+	for earlier, want := range map[bool]int64{false: 1, true: 3} {
+		sim(t, 3, 3, func(t *testing.T, c *cluster) {
+			for _, name := range []string{"c", "d", "e"} {
+				c.nodes[0].put(name, 1, "o")
+			}
+			var requests, opened atomic.Int64
+			c.nodes[1].refuses = func(body []byte) bool {
+				requests.Add(1)
+				return earlier && bytes.HasPrefix(body, []byte(`["versions"`)) && bytes.Contains(body, []byte("/"))
+			}
+			r := c.nodes[0].replicator()
+			r.interval, r.SyncStore = time.Minute, counter{&opened}
+			ctx, stop := context.WithCancel(bg)
+			var run sync.WaitGroup
+			run.Go(func() { _ = r.Run(ctx) })
+			defer run.Wait()
+			defer stop()
+			time.Sleep(6 * time.Minute)
+			requests.Store(0)
+			opened.Store(0)
+			time.Sleep(time.Minute)
+			require.Equal(t, want, requests.Load())
+			require.Zero(t, opened.Load())
 		})
 	}
 }

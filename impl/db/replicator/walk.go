@@ -53,12 +53,25 @@ func (d *datadir) next(ctx context.Context) (job, bool) {
 		if len(d.left) == 0 || ctx.Err() != nil {
 			return job{}, false
 		}
-		d.ready = d.partition(ctx, d.left[0])
-		d.left = d.left[1:]
+		d.ready = d.pass.skipUnchanged(ctx, d.batch(ctx))
 	}
 	next := d.ready[0]
 	d.ready = d.ready[1:]
 	return next, true
+}
+
+// versionsBatch is the number of databases beyond which no further partition joins a request for versions.
+const versionsBatch = 256
+
+// batch lists the databases of the next partition or, if their versions are to be requested, of several.
+func (d *datadir) batch(ctx context.Context) (jobs []job) {
+	for len(d.left) > 0 && len(jobs) < versionsBatch && ctx.Err() == nil {
+		jobs, d.left = append(jobs, d.partition(ctx, d.left[0])...), d.left[1:]
+		if d.pass.syncCache == nil {
+			break
+		}
+	}
+	return jobs
 }
 
 // partition lists the databases of a partition, and removes empty directories.
@@ -66,7 +79,7 @@ func (d *datadir) partition(ctx context.Context, number uint32) []job {
 	part := d.pass.beginPartition(d.device, number)
 	jobs := d.databases(ctx, part, part.markUnreadable)
 	part.expect(len(jobs))
-	return d.pass.skipUnchanged(ctx, jobs)
+	return jobs
 }
 
 // databases returns a job for each database of a partition. It calls failed for each directory that it cannot read,

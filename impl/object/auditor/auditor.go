@@ -82,6 +82,7 @@ type Auditor struct {
 	sizes           []int64
 	watchers        []func() watcher
 	swiftDir        string
+	quiet           sweep.Quiet
 
 	// Report, if set before the first pass, receives values for the object recon cache.
 	Report func(map[string]any)

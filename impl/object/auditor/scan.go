@@ -87,7 +87,7 @@ func (s *scan) run() (complete []string) {
 			return nil
 		}
 	}
-	s.publish()
+	s.publish(s.quiet.Level(s.stats.quarantined+s.stats.errors == 0))
 	s.log(slog.LevelInfo, s.stats.completed(s.name(), s.mode))
 	for _, w := range s.watchers {
 		w.end()
@@ -274,7 +274,7 @@ func (s *scan) auditObject(d *diskfile.Device, o *diskfile.Object) (ok bool, err
 	}
 	s.stats.busy += took
 	if s.stats.due(s.logTime) {
-		s.publish()
+		s.publish(slog.LevelInfo)
 	}
 	_ = s.files.Wait(s.ctx, 1) // the caller checks ctx
 	return ok, err
@@ -290,9 +290,9 @@ func (s *scan) notifyWatchers(d *diskfile.Device, o *diskfile.Object, out diskfi
 }
 
 // publish logs the stats of the current interval and reports them to recon.
-func (s *scan) publish() {
+func (s *scan) publish(level slog.Level) {
 	line, entry := s.stats.report(s.name())
-	s.log(slog.LevelInfo, line)
+	s.log(level, line)
 	var value any = entry
 	if s.named {
 		value = map[string]any{strings.Join(slices.Sorted(slices.Values(s.devices)), ""): entry}

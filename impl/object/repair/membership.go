@@ -17,7 +17,8 @@ import (
 	"apus/impl/policy"
 	"apus/impl/rare"
 	"apus/impl/ring"
-	"apus/impl/storage/devices"
+	"apus/impl/storage/diskfile"
+	"apus/impl/storage/voterindex"
 )
 
 // establishesVoters reports whether every partition of a policy gets its voters before a node fails, because that takes all primaries.
@@ -26,24 +27,52 @@ func (d *Daemon) establishesVoters(pol *policy.Policy) bool {
 	return pol.Strong || d.votesEarly && pol.Index == 0
 }
 
+func (d *Daemon) tracker(pol *policy.Policy) *voterindex.Tracker {
+	t, _ := d.trackers.LoadOrStore(pol.Index, &voterindex.Tracker{})
+	return t.(*voterindex.Tracker)
+}
+
+// trackVoters returns the state of the voters of a policy that establishes them, after creating those that are missing.
+func (p *Pass) trackVoters(ctx context.Context, pol *policy.Policy, r *ring.Ring, local []*ring.Device) *voterindex.View {
+	t := p.daemon.tracker(pol)
+	send := func(id int, req *caspaxos.Request) (caspaxos.Response, bool) {
+		return p.requestVote(ctx, &Job{Ring: r, Policy: pol}, id, req)
+	}
+	if p.Overrides.Any() {
+		return t.Update(r, local, send)
+	}
+	if p.daemon.continuous {
+		t.AwaitStartup(ctx, r, local, send)
+	}
+	return t.Bootstrap(r, local, send)
+}
+
+// votingPartitions returns, in ascending order, the partitions in which a device has or needs voters. With a view,
+// it omits those that are steady.
+func votingPartitions(d *diskfile.Device, pol *policy.Policy, r *ring.Ring, self *ring.Device, view *voterindex.View) (parts []uint32, err error) {
+	if view == nil || !view.IsTidy(self) {
+		parts, err = d.BallotPartitions(pol, r.PartPower())
+	}
+	if view == nil {
+		return parts, err
+	}
+	parts = slices.DeleteFunc(parts, func(part uint32) bool { return view.IsSteady(self, part) })
+	return slices.Compact(slices.Sorted(slices.Values(append(parts, view.Pending(self)...)))), err
+}
+
 // SyncFunc gives a device the state of every local object, or a newer one. If urgent is set it waits for no other transfer.
 type SyncFunc func(ctx context.Context, to *ring.Device, urgent bool) error
 
 func (p *Pass) maintainer(ctx context.Context, j *Job) *caspaxos.Maintainer {
 	m := &caspaxos.Maintainer{
-		Ring: j.Ring.Info().Version, Self: j.Self.ID, Others: j.Ring.NonPrimaryIDs(j.Part),
+		Ring: j.Ring.Info().Version, Self: j.Self.ID, IDs: voterindex.PrimaryIDs(j.Ring, j.Part), Others: j.Ring.NonPrimaryIDs(j.Part),
 		Bootstrap: p.daemon.establishesVoters(j.Policy) && !j.Handoff,
 		Send: func(id int, req *caspaxos.Request) (caspaxos.Response, bool) {
 			return p.sendVote(ctx, j, id, req)
 		},
 	}
-	for _, d := range j.Ring.Primaries(j.Part) {
-		m.IDs = append(m.IDs, d.ID)
-	}
-	slices.Sort(m.IDs)
 	if j.Policy.Strong {
-		absences, _ := p.daemon.absences.LoadOrStore(j.Policy.Index, &devices.Absences{})
-		m.Address, m.Absences = j.Ring.Location, absences.(*devices.Absences)
+		m.Address, m.Absences = j.Ring.Location, &p.daemon.tracker(j.Policy).Absences
 	}
 	return m
 }
@@ -51,6 +80,9 @@ func (p *Pass) maintainer(ctx context.Context, j *Job) *caspaxos.Maintainer {
 // UpdateMembership maintains the voter membership of a partition with conditional writes or strong
 // consistency (see package caspaxos).
 func (p *Pass) UpdateMembership(ctx context.Context, j *Job, syncFully SyncFunc) {
+	if j.steady {
+		return
+	}
 	m := p.maintainer(ctx, j)
 	all, err := m.Advance()
 	if errors.Is(err, caspaxos.ErrSurvey) {
@@ -112,11 +144,17 @@ func (j *Job) ownVote() (caspaxos.Response, bool) {
 // sendVote sends a device a VOTE request for the partition. ok is false if the device does not
 // respond.
 func (p *Pass) sendVote(ctx context.Context, j *Job, id int, req *caspaxos.Request) (a caspaxos.Response, ok bool) {
-	req.Device, req.Power = id, j.Ring.PartPower()
-	if id == j.Self.ID {
-		a, err := j.Device.VotePartition(j.Policy, j.Part, req)
-		return a, err == nil
+	if id != j.Self.ID {
+		return p.requestVote(ctx, j, id, req)
 	}
+	req.Device, req.Power = id, j.Ring.PartPower()
+	a, err := j.Device.VotePartition(j.Policy, j.Part, req)
+	return a, err == nil
+}
+
+// requestVote is like sendVote, but always sends the request to the device's server.
+func (p *Pass) requestVote(ctx context.Context, j *Job, id int, req *caspaxos.Request) (a caspaxos.Response, ok bool) {
+	req.Device, req.Power = id, j.Ring.PartPower()
 	body, err := json.Marshal(req)
 	if err != nil {
 		return a, false
@@ -129,6 +167,6 @@ func (p *Pass) sendVote(ctx context.Context, j *Job, id int, req *caspaxos.Reque
 	if err != nil {
 		return a, false
 	}
-	text, err := resp.ReadAll(MaxResponseSize)
+	text, err := resp.ReadAll(voterindex.MaxResponseSize)
 	return a, err == nil && resp.Status == http.StatusOK && json.Unmarshal(text, &a) == nil
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"apus/impl/client/backend"
 	"apus/impl/host"
@@ -19,6 +20,7 @@ import (
 	"apus/impl/storage/diskfile"
 	"apus/impl/storage/health"
 	"apus/impl/storage/sweep"
+	"apus/impl/storage/voterindex"
 )
 
 // Pass is one run over all local partitions.
@@ -52,6 +54,7 @@ type Job struct {
 	HasBallots  bool  // the partition has voting state, or needs it
 	BallotsOnly bool  // the partition has only voting state and no objects
 
+	steady    bool             // its voters need no maintenance
 	transfers chan struct{}    // semaphore for the worker's concurrent transfers
 	queued    atomic.Bool      // the job waits for that semaphore or for its turn
 	failures  []health.Failure // at most one for each device
@@ -89,11 +92,12 @@ func (p *Pass) StartProgress(ctx context.Context, jobs int) (stop func()) {
 	var beat panics.WaitGroup
 	beat.Go(func() {
 		for host.Sleep(beating, p.daemon.StatsInterval) == nil {
-			p.logProgress(beating)
+			p.logProgress(beating, slog.LevelInfo)
 		}
 	})
 	return func() {
-		p.logProgress(ctx)
+		s := p.Stats.report(0, time.Time{})
+		p.logProgress(ctx, p.daemon.quiet.Level(s.Failure+s.Rsync+s.Remove+s.SuffixSync == 0))
 		cancel()
 		beat.Wait()
 	}
@@ -131,6 +135,10 @@ func (p *Pass) Collect(ctx context.Context, policyType policy.Type) (jobs []*Job
 			continue
 		}
 		choice.Partitions = max(choice.Partitions, r.Partitions())
+		var view *voterindex.View
+		if d.establishesVoters(pol) {
+			view = p.trackVoters(ctx, pol, r, local)
+		}
 		for _, self := range local {
 			if !slices.Contains(choice.Devices, self.Device) {
 				choice.Devices = append(choice.Devices, self.Device)
@@ -139,7 +147,7 @@ func (p *Pass) Collect(ctx context.Context, policyType policy.Type) (jobs []*Job
 				continue
 			}
 			var found []*Job
-			if d.unlessLockedUp(ctx, self.Device, new(atomic.Bool), func(ctx context.Context) { found = p.partitions(ctx, pol, r, self, local) }) {
+			if d.unlessLockedUp(ctx, self.Device, new(atomic.Bool), func(ctx context.Context) { found = p.partitions(ctx, pol, r, self, local, view) }) {
 				jobs = append(jobs, found...)
 			} else {
 				p.skipDevice(ctx, r, self, errLockedUp)
@@ -154,7 +162,7 @@ func (p *Pass) Collect(ctx context.Context, policyType policy.Type) (jobs []*Job
 // partitions lists the jobs of one device. The device may be in the ring twice, under two
 // ports or addresses of this machine. A partition assigned to one entry is not a handoff of
 // the other.
-func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring, self *ring.Device, local []*ring.Device) (jobs []*Job) {
+func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring, self *ring.Device, local []*ring.Device, view *voterindex.View) (jobs []*Job) {
 	sameDisk := func(d *ring.Device) bool {
 		return d.Device == self.Device && slices.ContainsFunc(local, func(l *ring.Device) bool { return l.ID == d.ID })
 	}
@@ -168,10 +176,7 @@ func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring,
 		parts, err = d.Partitions(pol)
 	}
 	if err == nil {
-		withBallots, err = d.BallotPartitions(pol, r.PartPower())
-	}
-	if err == nil && p.daemon.establishesVoters(pol) {
-		withBallots = slices.Compact(slices.Sorted(slices.Values(append(withBallots, r.PartitionsOf(self)...))))
+		withBallots, err = votingPartitions(d, pol, r, self, view)
 	}
 	if err == nil && pol.Strong {
 		if _, err := d.RingVersion(pol).Raise(r.Info().Version); err != nil { // a full device must still hand off
@@ -211,7 +216,11 @@ func (p *Pass) partitions(ctx context.Context, pol *policy.Policy, r *ring.Ring,
 			continue
 		}
 		_, votes := slices.BinarySearch(withBallots, part)
-		jobs = append(jobs, &Job{Device: d, Self: self, Ring: r, Policy: pol, Part: part, Positions: positions, Handoff: !primary, HasBallots: votes, BallotsOnly: !exists})
+		steady := view != nil && view.IsSteady(self, part)
+		jobs = append(jobs, &Job{
+			Device: d, Self: self, Ring: r, Policy: pol, Part: part, Positions: positions, Handoff: !primary,
+			HasBallots: votes || steady, BallotsOnly: !exists, steady: steady,
+		})
 	}
 	return jobs
 }

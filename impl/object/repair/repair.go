@@ -110,7 +110,9 @@ type Daemon struct {
 	overrides sweep.Overrides
 	// votesEarly has the voters of policy 0 established in advance even if it is eventually consistent.
 	votesEarly bool
-	absences   sync.Map // a *devices.Absences for each policy index
+	trackers   sync.Map // a *voterindex.Tracker for each policy index
+	quiet      sweep.Quiet
+	continuous bool // set by Run
 	runPass    func(context.Context, *Pass) (complete bool)
 }
 
@@ -137,6 +139,7 @@ const defaultPort = 6200
 // Run makes passes until ctx ends, with a pause between them.
 func (d *Daemon) Run(ctx context.Context) error {
 	d.Log(ctx, slog.LevelInfo, d.Messages.DaemonMode)
+	d.continuous = true
 	for ctx.Err() == nil {
 		d.Log(ctx, slog.LevelInfo, d.Messages.PassStarted)
 		panics.Run(d.Host.Log, "a pass", func() { d.pass(ctx, sweep.Overrides{}, d.Messages.PassComplete) })

@@ -155,7 +155,7 @@ func (f *PassStats) report(elapsed time.Duration, end time.Time) Report {
 }
 
 // logProgress logs the progress and the errors of the pass.
-func (p *Pass) logProgress(ctx context.Context) {
+func (p *Pass) logProgress(ctx context.Context, level slog.Level) {
 	d := p.daemon
 	p.Errors.flush(ctx, d.Host.Log)
 	elapsed := p.Watch.Elapsed()
@@ -166,7 +166,7 @@ func (p *Pass) logProgress(ctx context.Context) {
 	f.lastAttempted = r.Attempted
 	shortest, longest, mean := f.min, f.max, f.total/time.Duration(max(f.done, 1))
 	f.mu.Unlock()
-	info := func(format string, args ...any) { d.Log(ctx, slog.LevelInfo, fmt.Sprintf(format, args...)) }
+	info := func(format string, args ...any) { d.Log(ctx, level, fmt.Sprintf(format, args...)) }
 	if !advanced {
 		info(d.Messages.NoProgress, elapsed.Seconds())
 		return

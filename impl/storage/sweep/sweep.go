@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/config"
@@ -50,4 +51,16 @@ func ReadPause(s *config.Section, rate string, log *slog.Logger) time.Duration {
 		return 0
 	}
 	return time.Duration(float64(time.Second) / perSecond)
+}
+
+// Quiet keeps the logs of an idle daemon short. The zero value is ready for concurrent use.
+type Quiet struct{ wasIdle atomic.Bool }
+
+// Level returns the log level for the statistics of a pass that has just ended. It is debug if that pass and the
+// previous one were idle: they have changed nothing, and nothing has failed.
+func (q *Quiet) Level(idle bool) slog.Level {
+	if q.wasIdle.Swap(idle) && idle {
+		return slog.LevelDebug
+	}
+	return slog.LevelInfo
 }

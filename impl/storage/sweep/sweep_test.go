@@ -80,3 +80,15 @@ func TestPanicEndsOnlyItsPass(t *testing.T) {
 		}
 	})
 }
+
+func TestQuiet(t *testing.T) {
+	var q sweep.Quiet
+	for i, pass := range []struct {
+		idle bool
+		want slog.Level
+	}{{true, slog.LevelInfo}, {true, slog.LevelDebug}, {false, slog.LevelInfo}, {true, slog.LevelInfo}, {true, slog.LevelDebug}} {
+		if got := q.Level(pass.idle); got != pass.want {
+			t.Errorf("pass %d logs at level %v", i, got)
+		}
+	}
+}

@@ -19,6 +19,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/telemetry/logline"
@@ -59,7 +60,7 @@ func Wrap(h *host.Host, opts *config.Section, server string, ev *event.Sink, nex
 		}
 		level := slog.LevelInfo
 		if req.Method == "REPLICATE" || req.Method == "SSYNC" || len(req.Header[swift.BackendReplication]) > 0 ||
-			req.Header[quorum.OnlyHeader] != nil && resp.OK() {
+			isVote(req) && resp.OK() {
 			level = slog.LevelDebug
 		}
 		if h.Log.Enabled(ctx, level) {
@@ -67,6 +68,10 @@ func Wrap(h *host.Host, opts *config.Section, server string, ev *event.Sink, nex
 		}
 		return resp
 	})
+}
+
+func isVote(req *web.Request) bool {
+	return req.Method == caspaxos.MethodVote || req.Header[quorum.OnlyHeader] != nil
 }
 
 // record describes a request at the time when its response starts.

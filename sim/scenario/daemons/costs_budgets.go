@@ -17,7 +17,7 @@ package daemons
 // It opens and reads an update slot, and writes it twice. A new slot costs two syncs of directories.
 //
 // "min-max" is for work that must not be skipped: each server syncs the writes that it
-// acknowledges, a partition is compared with every other replica, an auditor reads every
+// acknowledges, a device is compared with every other that shares its data, an auditor reads every
 // replica, a node receives the writes that it missed, and a full node still serves reads.
 const costsTable = `
                            asked   dials            sent  opens  reads writes  names   syncs  looks             loaded    stored  lines
@@ -99,12 +99,12 @@ first: the first 3 passes of all daemons
 order: 10 passes of all daemons in a healthy cluster
   account-auditor              0       0               0    348   1708     83    120      83   2420    2694771-3986584     20448     80
   account-reaper               0       0               0  60-63    430      0      0       0    797            1010843         0     40
-  account-replicator           0     142           25929    374    418     88    132      88   1320              42670     22606    240
-  account-server         180-190       0           31868    188    340      4      8      12   1174             618851      1404     70
+  account-replicator           0     142           25929    374    418     88    132      88   1320              42670     22606     80
+  account-server         120-190       0           31868    188    340      4      8      12   1174             618851      1404     70
   container-auditor            0       0               0    704   5428     83    120      83   6680  10365034-14986613     24727     80
   container-reconciler         0      81           32481      0      0      0      0       0     22                  0         0     20
-  container-replicator         0     121           69646    539    583     88    132      88   2651              71669     28043    240
-  container-server       340-380       0           76800    500    430      4      8      12   3115              42904      1496     80
+  container-replicator         0     121           69646    539    583     88    132      88   2651              71669     28043     80
+  container-server       200-220       0           76800    500    430      4      8      12   3115              42904      1496     80
   container-sync               0       0               0  30-32    308      0      0       0    936             756618         0     30
   container-updater            0       0               0    338    297     42     40       0   1848              37974     16555     40
   object-auditor               0       0               0   5122   4235    206   3380      83  28847  18534829-21007418     77060    120
