@@ -2,6 +2,7 @@ package recon
 
 import (
 	"context"
+	"encoding/json"
 	"path"
 	"slices"
 	"strconv"
@@ -40,7 +41,11 @@ func (f *filter) healthReport(ring string) report {
 			id := health.ReadRingID(f.fs, path.Join(f.swiftDir, health.RingName(k, n)+".ring.gz"))
 			status, err := health.ReadStatus(f.host, f.disks, k, n)
 			status.Ring, status.Proxies, status.Risks, status.Hash = id, f.proxies.Recent(), f.risks, f.hash
-			return status, err
+			if err != nil {
+				return nil, err
+			}
+			text, err := json.Marshal(status) // several times as fast as recon.Encode, and Swift has no such report
+			return encoded(text), err
 		})
 	}
 	return nil
@@ -56,8 +61,8 @@ func (f *filter) shared(ring string, scan func() (any, error)) report {
 	return func(context.Context) (any, error) {
 		text, err, _ := f.scans.Do(ring, func() (any, error) {
 			v, err := scan()
-			if err != nil {
-				return nil, err
+			if _, done := v.(encoded); done || err != nil {
+				return v, err
 			}
 			text, err := recon.Encode(v)
 			return encoded(text), err

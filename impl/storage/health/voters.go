@@ -18,7 +18,7 @@ import (
 
 // readVoters returns the memberships in a directory of ballots files. A corrupt file holds none.
 func readVoters(fsys host.FS, dir string) (map[uint32]caspaxos.Membership, error) {
-	out := map[uint32]caspaxos.Membership{}
+	out, parser := map[uint32]caspaxos.Membership{}, &caspaxos.Parser{}
 	entries, err := fsys.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -32,7 +32,7 @@ func readVoters(fsys host.FS, dir string) (map[uint32]caspaxos.Membership, error
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		if m, err := caspaxos.Parse(text, "-"); err == nil && m.Membership.Incarnation != "" { // the name matches no promise
+		if m, err := parser.Parse(text, "-"); err == nil && m.Membership.Incarnation != "" { // the name matches no promise
 			out[uint32(n)] = m.Membership
 		}
 	}
