@@ -228,6 +228,11 @@ bench-tls: build
 bench-beside: build
 	$(GO) run ./ci/bench/beside --other '$(OTHER)' $(ARGS)
 
+## bench-idle: measure how soon a new managed cluster is healthy, and its CPU time and logs while idle; takes 20 minutes
+.PHONY: bench-idle
+bench-idle: build
+	$(GO) run ./ci/bench/idle $(ARGS)
+
 ## bench-iam: benchmark a GET with a cached IAM key against one with a configured key, among 100 and 100,000 users
 .PHONY: bench-iam
 bench-iam:
