@@ -158,7 +158,9 @@ func (s *session) gather(ctx context.Context, c *agent.Client) *Status {
 			st.addData(doc, data, s.host.Clock.Now())
 		}
 	}
-	st.Healthy = len(st.Problems) == 0 && doc.Built()
+	if st.Healthy = len(st.Problems) == 0 && doc.Built(); st.Healthy && st.Settled {
+		st.Repair = "" // the leader has not looked since the machine returned
+	}
 	return st
 }
 
