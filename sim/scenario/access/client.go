@@ -108,6 +108,9 @@ func (q *request) isForm() bool {
 
 // copySource returns the object that the request asks to copy, as "container/object", or "".
 func (q *request) copySource() string {
+	if q.api == s3API && q.method == http.MethodPost { // a form carries its own data, whatever its header says
+		return ""
+	}
 	switch {
 	case q.api == s3API:
 		return q.header.Get("X-Amz-Copy-Source")
