@@ -12,6 +12,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/host"
+	"apus/impl/tools/devicelabel"
 	"apus/sim/cluster"
 	"apus/sim/driver"
 	"apus/sim/message"
@@ -88,9 +89,24 @@ func (r *run) checkDatabasesAudited(ctx context.Context) error {
 	if !r.outages.hasHad("database-rot") {
 		return nil
 	}
+	const minRefused = 10 // an auditor quarantines fewer without asking
 	seen, err := harness.ScanDisks(ctx, r.world, r.cluster, r.cluster.Snapshot())
 	if err != nil {
 		return err
+	}
+	corrupt, accepted := map[string]int{}, false
+	for _, d := range seen.Databases {
+		if d.Damage == "" {
+			continue
+		} else if corrupt[d.Device.String()]++; corrupt[d.Device.String()] == minRefused {
+			r.acceptDevice(ctx, d.Device.String())
+			accepted = true
+		}
+	}
+	if accepted {
+		if seen, err = harness.ScanDisks(ctx, r.world, r.cluster, r.cluster.Snapshot()); err != nil {
+			return err
+		}
 	}
 	r.report.Checks++
 	for _, d := range seen.Databases {
@@ -99,6 +115,18 @@ func (r *run) checkDatabasesAudited(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// acceptDevice follows the advice of an auditor that has found most of NODE/DEVICE corrupt, and repeats the passes.
+func (r *run) acceptDevice(ctx context.Context, device string) {
+	node, name, _ := strings.Cut(device, "/")
+	keepUser := func([]string) error { return nil }
+	if code, output := r.cluster.RunTool(ctx, node, devicelabel.Command(keepUser), "--accept", path.Join("/srv/node", name)); code != 0 {
+		r.violate("healed databases/damaged", device, "apus label --accept has failed on %s: %s", device, output)
+	}
+	for _, kind := range auditors {
+		r.sweep(ctx, sweep{kind: kind})
+	}
 }
 
 // damageFiles truncates some of a node's data files and suffix hashes, and corrupts the metadata of others.
