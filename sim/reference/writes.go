@@ -197,6 +197,9 @@ func (x *execution) copy() Result {
 			tags = slices.Compact(append(tags[:1], slices.Sorted(slices.Values(tags[1:]))...))
 			v.Tags = tags[x.choose(len(tags))]
 		}
+		if v.Tags != 0 && !x.Swift && x.denies(s, SetTags, x.Key) {
+			return forbidden()
+		}
 	}
 	if x.mixesWrites(x.Source) && !x.Strong && x.maybe() { // a replica has had a POST before an older PUT
 		other, ok := x.version(anyReplica, x.Source, x.VersionID)
