@@ -524,3 +524,6 @@ func (s *Server) post(ctx context.Context, req *web.Request) *web.Response {
 	}
 	return web.NewResponse(status)
 }
+
+// VoterCache returns the cache of the devices' memberships, which the recon filter shares.
+func (s *Server) VoterCache() *voterindex.Cache { return &s.voterIndexes }

@@ -18,6 +18,7 @@ func TestStrongPolicyFits(t *testing.T) {
 		{"a single device", 1, [][]uint16{{0, 0}}, nil},
 		{"1 replica on 2 devices", 2, [][]uint16{{0, 1}}, ErrVoters},
 		{"2 replicas", 4, [][]uint16{{0, 1}, {1, 2}}, ErrVoters},
+		{"a single device that grows", 4, [][]uint16{{0, 0}, {1, 2}}, nil},
 		{"2.5 replicas", 4, [][]uint16{{0, 1}, {1, 2}, {2}}, ErrVoters},
 		{"3 replicas", 4, [][]uint16{{0, 1}, {1, 2}, {2, 3}}, nil},
 		{"3.5 replicas", 4, [][]uint16{{0, 1}, {1, 2}, {2, 3}, {3}}, ErrVoters},

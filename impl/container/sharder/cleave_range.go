@@ -247,8 +247,9 @@ func (c *cleaving) copyPeerRows(ctx context.Context) error {
 		rows.Upper = c.own.Upper
 	}
 	var errs []error
+	read := slices.Clone(c.primaries)
 	if c.index >= 0 && c.fileEpoch() != c.own.EpochTime().Normal() {
-		errs = append(errs, errors.New("the local retiring file is from an earlier epoch"))
+		errs, read = append(errs, errors.New("the local retiring file is from an earlier epoch")), slices.Delete(read, c.index, c.index+1)
 	}
 	// A peer that learned of this epoch without the deletions would take earlier shards for its ranges.
 	news := append(slices.DeleteFunc(slices.Clone(c.others), func(r broker.ShardRange) bool { return r.Deleted == 0 }), c.own, c.shard)
@@ -262,11 +263,14 @@ func (c *cleaving) copyPeerRows(ctx context.Context) error {
 			return items, err
 		}
 		if err := eachPage(ctx, rows, fetch, func(items []broker.Item) error { return c.add(ctx, items) }); err != nil {
-			errs = append(errs, err)
+			errs, read = append(errs, err), slices.DeleteFunc(read, func(d *ring.Device) bool { return d == node })
 		}
 	}
 	if len(c.primaries)-len(errs) < swift.Majority(len(c.primaries)) {
 		return fmt.Errorf("cannot read the rows of a majority of replicas: %w", errors.Join(errs...))
+	} else if len(errs) > 0 && c.isStrong() { // primaries that do not vote may lack rows
+		own := swift.Path{Account: c.info.Account, Container: c.info.Container}
+		return c.send(ctx, request{method: http.MethodHead, to: own, only: read, vote: true}).quorumOfVoters()
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func TestStrongRowsMustReachQuorumOfVoters(t *testing.T) {
 					resp, err := voters.Device{FS: v.host.FS, Path: "/srv/d0"}.Vote(fmt.Sprint(partition), req)
 					return resp, err == nil
 				}}
-				_, err := m.Advance()
+				_, err := m.Advance(nil)
 				require.NoError(t, err)
 			}
 			c := &cleaving{visit: v, shard: shard}

@@ -222,6 +222,11 @@ func (s *pass) partition(ctx context.Context, dir string) {
 					continue
 				}
 				file := path.Join(hashDir, name)
+				if ctx.Err() != nil {
+					return
+				} else if s.skipUnchanged(file) {
+					break
+				}
 				if err := s.container(ctx, file); err != nil && ctx.Err() == nil {
 					s.host.Log.Error("Container could not be processed", "file", file, "error", err.Error())
 				}
@@ -234,13 +239,19 @@ func (s *pass) partition(ctx context.Context, dir string) {
 	}
 }
 
+// skipUnchanged reports whether a database still has nothing to report. It is not opened, so no pause need follow.
+func (s *pass) skipUnchanged(file string) bool {
+	version, known, err := s.pool.ContainerFile(file).Version()
+	if err != nil || !known || !s.isUpToDate(version) {
+		return false
+	}
+	s.count(&s.unchanged, "no_changes")
+	return true
+}
+
 // container reports one container to its account if it has changed.
 func (s *pass) container(ctx context.Context, file string) error {
 	c := s.pool.ContainerFile(file)
-	if version, known, err := c.Version(); err == nil && known && s.isUpToDate(version) {
-		s.count(&s.unchanged, "no_changes")
-		return nil
-	}
 	var info *broker.ContainerInfo
 	var version broker.Version
 	known := false

@@ -133,7 +133,7 @@ func (a *Auditor) pass(ctx context.Context, pool *store.Pool) (took time.Duratio
 		return 0, err
 	}
 	a.overrides.Warn(a.host.Log, sweep.Available{Devices: names})
-	pace := sweep.NewLimiter(a.rate)
+	pace := sweep.NewCoarseLimiter(a.rate)
 	for _, device := range names {
 		if a.overrides.Device(device) {
 			a.auditDevice(ctx, pool, pace, device)

@@ -159,16 +159,18 @@ func (p *pass) endMemberships() {
 // advance moves the voters of a partition to its primaries, and returns the catch-ups that remain.
 func (p *pass) advance(ctx context.Context, self *ring.Device, number uint32, down map[string]bool) (catchUps []func()) {
 	m := p.maintainer(ctx, self, number, down)
-	lagging, err := m.Advance()
-	if errors.Is(err, caspaxos.ErrSurvey) {
+	sync := func(to int, _ bool) error {
+		return p.voters(self).WhileMounted(func() error { return p.syncFully(ctx, self, number, p.ring.Slots()[to]) })
+	}
+	lagging, err := m.Advance(sync)
+	if errors.Is(err, caspaxos.ErrSurvey) || errors.Is(err, caspaxos.ErrGrowth) {
 		p.host.Log.Info(err.Error(), "device", self.Device, "partition", number)
 	} else if err != nil {
 		p.host.Log.Error(err.Error(), "device", self.Device, "partition", number)
 	}
 	for _, to := range lagging {
 		catchUps = append(catchUps, func() {
-			sync := func() error { return p.syncFully(ctx, self, number, p.ring.Slots()[to.ID]) }
-			if _, err := m.CatchUp(to, func() error { return p.voters(self).WhileMounted(sync) }); err != nil {
+			if _, err := m.CatchUp(to, func() error { return sync(to.ID, false) }); err != nil {
 				p.host.Log.Info("cannot yet catch up a new voter", "device", self.Device, "partition", number, "error", err.Error())
 			}
 		})

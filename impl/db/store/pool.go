@@ -32,6 +32,7 @@ type Pool struct {
 	active sync.WaitGroup // databases in use
 	// unsynced has the directories in which a write may be visible but not durable. It outlives their open databases.
 	unsynced sync.Map
+	versions memo[fileVersion]
 	devices  struct {
 		sync.Mutex
 		known map[string]*device // by path

@@ -3,6 +3,7 @@ package voters_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
@@ -13,8 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/db/voters"
+	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/ring"
+	"apus/impl/storage/devices"
+	"apus/impl/storage/health"
 	"apus/impl/storage/voterindex"
 	"apus/sim/disk"
 )
@@ -41,10 +45,14 @@ func mount(id int) string { return fmt.Sprint("/srv/node/d", id) }
 
 func newWorld() *world {
 	w := &world{machine: disk.NewMachine(clock{})}
-	var devices []*ring.Device
+	w.machine.Mount("/", disk.New("root", rand.New(rand.NewPCG(1, 1)), disk.Config{}))
+	if err := w.machine.Process("setup").MkdirAll("/srv/node/d1", 0o755); err != nil {
+		panic(err)
+	}
+	var all []*ring.Device
 	for id := range 4 {
 		w.machine.Mount(mount(id), disk.New(fmt.Sprint("d", id), rand.New(rand.NewPCG(1, 1)), disk.Config{}))
-		devices = append(devices, &ring.Device{ID: id, Device: fmt.Sprint("d", id)})
+		all = append(all, &ring.Device{ID: id, Device: fmt.Sprint("d", id)})
 	}
 	rows := make([][]uint16, 3)
 	for id := range rows {
@@ -52,7 +60,7 @@ func newWorld() *world {
 			rows[id] = append(rows[id], uint16(id))
 		}
 	}
-	w.ring, w.fs, w.respond = ring.New(devices, power, rows), w.machine.Process("container-server"), w.serve
+	w.ring, w.fs, w.respond = ring.New(all, power, rows), w.machine.Process("container-server"), w.serve
 	return w
 }
 
@@ -116,11 +124,11 @@ func TestIdlePassComparesOnlyDigests(t *testing.T) {
 		w.requests.Store(0)
 		w.rows.Store(0)
 		time.Sleep(time.Second)
-		ops := w.machine.Disk(mount(1)).Ops()
+		ops := w.machine.Disk(mount(1)).Stats().Calls
 		require.Zero(t, w.pending())
 		require.EqualValues(t, 3, w.requests.Load())
 		require.Zero(t, w.rows.Load())
-		require.Less(t, w.machine.Disk(mount(1)).Ops()-ops, int64(1<<power/2))
+		require.Less(t, w.machine.Disk(mount(1)).Stats().Calls-ops, int64(1<<power/2))
 	})
 }
 
@@ -131,12 +139,13 @@ func TestChangesAreNoticed(t *testing.T) {
 		pending int
 		untidy  bool
 	}{
-		"a wiped disk":           {func(w *world) error { return w.fs.RemoveAll(mount(1) + "/ballots") }, all, true},
-		"a discarded membership": {func(w *world) error { return w.device(2).Discard("5") }, 1, true},
-		"a primary is down":      {func(w *world) error { w.down(1); return nil }, all, true},
-		"the own server is down": {func(w *world) error { w.down(0); return nil }, all, true},
-		"another device is down": {func(w *world) error { w.down(3); return nil }, 0, false},
-		"an earlier release":     {func(w *world) error { w.earlierRelease(1); return nil }, all, true},
+		"a wiped disk":                            {func(w *world) error { return w.fs.RemoveAll(mount(1) + "/ballots") }, all, true},
+		"a discarded membership":                  {func(w *world) error { return w.device(2).Discard("5") }, 1, true},
+		"a primary is down":                       {func(w *world) error { w.down(1); return nil }, 0, false},
+		"a primary is down, and another is wiped": {func(w *world) error { w.down(1); return w.fs.RemoveAll(mount(2) + "/ballots") }, all, true},
+		"the own server is down":                  {func(w *world) error { w.down(0); return nil }, all, true},
+		"another device is down":                  {func(w *world) error { w.down(3); return nil }, 0, false},
+		"an earlier release":                      {func(w *world) error { w.earlierRelease(1); return nil }, all, true},
 		"bit rot, after a while": {func(w *world) error {
 			defer time.Sleep(all * time.Second)
 			return w.machine.Disk(mount(1)).Corrupt("/ballots/containers/99", 20)
@@ -174,5 +183,77 @@ func TestAwaitStartup(t *testing.T) {
 			w.tracker.AwaitStartup(context.Background(), w.ring, w.local(), w.send)
 			require.Equal(t, c.waits, time.Since(begun), name)
 		})
+	}
+}
+
+// The members wait only so long for an incumbent, so its absence must be noted although nothing is polled.
+func TestAbsenceIsNotedWithoutPolls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		require.Zero(t, w.pending())
+		w.down(1)
+		require.Zero(t, w.pending())
+		time.Sleep(time.Minute)
+		require.Equal(t, time.Minute, w.tracker.Absences.Duration(1))
+		w.earlierRelease(1)
+		require.Equal(t, 1<<power, w.pending())
+		require.Zero(t, w.tracker.Absences.Duration(1))
+	})
+}
+
+func TestNodeCreatesWhatOthersLeave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		local := w.ring.Devices()[1:2] // it is the creator of no partition
+		require.Empty(t, w.tracker.Bootstrap(w.ring, local, w.send).Pending(local[0]))
+	})
+}
+
+func TestOnlyChangedFilesAreRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		require.Zero(t, w.pending())
+		time.Sleep(time.Second)
+		require.NoError(t, w.device(1).Discard("5"))
+		require.Equal(t, 1, w.pending())
+		require.NoError(t, w.device(1).Discard("6"))
+		w.machine.Disk(mount(1)).SetRule("unreadable", disk.Rule{Ops: disk.OpRead, Path: "**/99", Err: host.ErrIO})
+		require.Equal(t, 2, w.pending())
+	})
+}
+
+func TestPackedStatusHasAllMemberships(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		require.Zero(t, w.pending())
+		_, err := w.device(1).Vote("7", &caspaxos.Request{Op: caspaxos.OpReset, By: "not a voter", Power: power})
+		require.NoError(t, err)
+		read := func(cache *voterindex.Cache) (status health.NodeStatus, size int) {
+			sent, err := health.ReadPackedStatus(&host.Host{FS: w.fs, Clock: clock{}}, devices.DefaultConfig(), health.Containers, 0, cache)
+			require.NoError(t, err)
+			text, err := json.Marshal(sent)
+			require.NoError(t, errors.Join(err, json.Unmarshal(text, &status), status.Unpack()))
+			for _, d := range status.Devices {
+				for p, m := range d.Voters {
+					m.Generation, m.Offers = 0, 0
+					d.Voters[p] = m
+				}
+			}
+			return status, len(text)
+		}
+		plain, plainSize := read(nil)
+		packed, packedSize := read(&w.cache)
+		require.Len(t, plain.Devices["d1"].Voters, 1<<power)
+		require.Equal(t, plain, packed)
+		require.Less(t, packedSize, plainSize/2)
+	})
+}
+
+func TestMalformedGroup(t *testing.T) {
+	const template = `{"config": {"members": [{"id": 1}, {"id": 2}]}, "self": 1}`
+	for _, g := range [][2]string{
+		{template, "1 a b"}, {template, "1 a,"}, {template, "1 a b c,"}, {template, "-1 a b,"}, {`{"self": 0}`, "1,"}, {`[]`, ""},
+	} {
+		require.Error(t, voterindex.Group{Template: []byte(g[0]), Rows: g[1]}.Unpack(map[uint32]caspaxos.Membership{}), g)
 	}
 }

@@ -107,7 +107,7 @@ func (d Device) readCached(cache *Cache, partition string) caspaxos.Membership {
 func (d Device) Vote(partition string, req *caspaxos.Request) (resp caspaxos.Response, err error) {
 	switch {
 	case req.WantIndex:
-		index, err := d.Indexes.Read(d.FS, d.dir(), d.Parser)
+		index, err := d.Indexes.Read(d.FS, d.dir())
 		if err != nil {
 			return resp, err
 		}

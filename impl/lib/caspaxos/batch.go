@@ -8,7 +8,7 @@ import (
 )
 
 // MaxBatch is the largest number of partitions in a Batch.
-const MaxBatch = 512
+const MaxBatch = 2048
 
 // Batch is one step of a bootstrap for many partitions. A device handles it as it would one request for each, but
 // shares the syncs.
@@ -20,7 +20,7 @@ type Batch struct {
 }
 
 // ErrBatch means that a Batch is invalid.
-var ErrBatch = errors.New("a batch must be one step of a bootstrap, for at most 512 partitions of the ring in ascending order")
+var ErrBatch = errors.New("a batch must be one step of a bootstrap, for at most 2048 partitions of the ring in ascending order")
 
 // Unbatch returns the request for each partition of r.Batch.
 func (r *Request) Unbatch() ([]Request, error) {

@@ -131,7 +131,7 @@ func TestIsSteady(t *testing.T) {
 				require.Equal(t, OpQuery, req.Op, name)
 				return w.vote(id, 1, *req), true
 			}}
-			lagging, err := m.Advance()
+			lagging, err := m.Advance(nil)
 			require.NoError(t, err, name)
 			require.Empty(t, lagging, name)
 		}
@@ -147,5 +147,40 @@ func TestInvalidBatch(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(batch), &req.Batch))
 		_, err := req.Unbatch()
 		require.ErrorIs(t, err, ErrBatch, batch)
+	}
+}
+
+// A partition counts as steady without some devices only if Advance has nothing to do without them.
+func TestIsSteadyWhileDown(t *testing.T) {
+	for _, c := range []struct {
+		ids, down []int
+		wiped     bool // device 0
+		steady    bool
+	}{
+		{[]int{0, 1, 2}, []int{1}, false, true},
+		{[]int{0, 1, 2}, []int{1, 2}, false, true},
+		{[]int{0, 1, 2}, []int{0, 1, 2}, false, false},
+		{[]int{0, 1, 2}, []int{2}, true, false},
+		{[]int{0, 1, 3}, []int{3}, false, false},
+	} {
+		w, indexes := newBatchWorld(), map[int]*Index{}
+		if w.bootstrap(t); c.wiped {
+			w.states[0][1] = NonVoter(1)
+		}
+		for id, s := range w.states {
+			indexes[id] = NewIndex([]uint32{1}, []Standing{s[1].Membership.Standing()})
+		}
+		require.Equal(t, c.steady, IsSteady(1, 1, c.ids, indexes, c.down...), c)
+		if !c.steady {
+			continue
+		}
+		m := Maintainer{IDs: c.ids, Ring: 2, Bootstrap: true}
+		m.Send = func(id int, req *Request) (Response, bool) {
+			require.Equal(t, OpQuery, req.Op, c)
+			return w.vote(id, 1, *req), !slices.Contains(c.down, id)
+		}
+		lagging, err := m.Advance(nil)
+		require.NoError(t, err, c)
+		require.Empty(t, lagging, c)
 	}
 }

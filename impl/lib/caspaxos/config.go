@@ -22,6 +22,8 @@ type Config struct {
 	// Handover and Arrival are nil unless an incumbent has handed over its vote. Earlier releases drop them.
 	Handover *Handover `json:"handover,omitempty"`
 	Arrival  *Arrival  `json:"arrival,omitempty"`
+	// Recruits lists the incarnations that a sole voter has added, until they vote. Earlier releases drop it.
+	Recruits []Member `json:"recruits,omitempty"`
 }
 
 // Equal reports whether r and o have the same epoch and members.

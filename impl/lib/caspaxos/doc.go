@@ -113,6 +113,18 @@
 // Only voters name the incumbents, so a proxy needs one among the primaries of its ring. With one device down it has
 // one, unless two replicas of three are moving. An incumbent gets the writes of proxies, but nothing from replicators.
 //
+// # Growing from one replica
+//
+// A sole voter stays so while the ring has fewer than [MinGroup] primaries, since a second member would only add a way to
+// lose the quorum. Then its replicator does this:
+//
+//  1. It copies its data to the other primaries, which may take any time, and notes their incarnations. These are the recruits.
+//  2. It joins the configuration of all primaries, which ends its own quorum.
+//  3. It catches up each recruit alone. Proxies wait for the first as for an heir.
+//
+// A recruit has never voted, so it needs only the writes and promises from before step 2. Every member has those, and any one can
+// catch it up. That holds in later configurations of the same devices too, so the loss of the first recruit does not strand the second.
+//
 // # The survey
 //
 // That no primary is a voter does not show that the partition is new. All its replicas may have moved, or the

@@ -47,11 +47,11 @@ func (r *Config) handsOver(from int, to Member) bool {
 	return r.Handover != nil && r.Handover.From.ID == from && r.Handover.To == to
 }
 
-// AwaitsHeir reports whether an incumbent is sending its last changes to a device that is about to vote.
+// AwaitsHeir reports whether an incumbent or a former sole voter is sending its last changes to a device that is about to vote.
 func (v *Votes) AwaitsHeir() bool {
 	latest := v.Latest()
 	if latest == nil || latest.Handover == nil {
-		return false
+		return v.awaitsRecruit()
 	}
 	heir := v.Responses[latest.Handover.To.ID]
 	return heir.Incarnation == latest.Handover.To.Incarnation && !heir.hasJoined(latest.Epoch)
@@ -77,7 +77,7 @@ func (m *Maintainer) Leave(sync Sync) (needed bool, err error) {
 	case (Membership{Joined: own.Joined, Config: own.Config}).retired():
 		return m.catchUpHeir(*own.Config, sync)
 	}
-	lagging, _ := m.Advance() // the primaries report its errors
+	lagging, _ := m.Advance(sync) // the primaries report its errors
 	for _, to := range lagging {
 		_, failed := m.CatchUp(to, func() error { return sync(to.ID, false) })
 		err = errors.Join(err, failed)

@@ -65,7 +65,7 @@ func (p *moving) pass(self int) (needed bool) {
 		}
 		return needed
 	}
-	lagging, _ := m.Advance()
+	lagging, _ := m.Advance(sync)
 	for _, to := range lagging {
 		_, _ = m.CatchUp(to, func() error { return sync(to.ID, false) })
 	}
@@ -83,7 +83,7 @@ func (p *moving) passes(n int) {
 // serves reports whether a proxy reaches a quorum. It can change the configuration, but copies no data.
 func (p *moving) serves() bool {
 	m := p.maintainer(slices.IndexFunc(p.down[:], func(down bool) bool { return !down }))
-	_, _ = m.Advance()
+	_, _ = m.Advance(nil)
 	return m.Poll().HasQuorum()
 }
 
@@ -181,7 +181,7 @@ func TestIncumbentOfAnEarlierRelease(t *testing.T) {
 		a.HandsOver = id != 2
 		return a, ok
 	}
-	lagging, err := m.Advance()
+	lagging, err := m.Advance(nil)
 	require.NoError(t, err)
 	require.Len(t, lagging, 1)
 
@@ -243,7 +243,7 @@ func (m *model) replicate(yield func(struct{}) bool) {
 		return nil
 	}
 	if slices.Contains(maintainer.IDs, self) {
-		lagging, _ := maintainer.Advance()
+		lagging, _ := maintainer.Advance(sync)
 		for _, to := range lagging {
 			_, _ = maintainer.CatchUp(to, func() error { return sync(to.ID, false) })
 		}

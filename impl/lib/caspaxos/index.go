@@ -94,13 +94,15 @@ func (x *Index) Standing(partition uint32) Standing {
 }
 
 // IsSteady reports whether all primaries of a partition vote in one configuration, which lists exactly their
-// incarnations. Maintainer.Advance then has nothing to do. ids must be in order.
-func IsSteady(partition uint32, power int, ids []int, indexes map[int]*Index) bool {
-	if len(ids) == 0 {
+// incarnations. Maintainer.Advance then has nothing to do. Neither can it do anything for the devices that are down,
+// so these need only be members. ids must be in order.
+func IsSteady(partition uint32, power int, ids []int, indexes map[int]*Index, down ...int) bool {
+	first := slices.IndexFunc(ids, func(id int) bool { return !slices.Contains(down, id) })
+	if first < 0 {
 		return false
 	}
-	config := indexes[ids[0]].Standing(partition).config
+	config := indexes[ids[first]].Standing(partition).config
 	return !slices.ContainsFunc(ids, func(id int) bool {
-		return indexes[id].Standing(partition) != Standing{config, placeOf(power, id, ids)}
+		return !slices.Contains(down, id) && indexes[id].Standing(partition) != Standing{config, placeOf(power, id, ids)}
 	})
 }

@@ -49,9 +49,9 @@ func (m *VoterState) checkMembershipRequest(req *Request, before Membership, don
 }
 
 // completesCatchUp reports whether the sender of req and the earlier ones are a majority or, in a repair, all other
-// members, or whether the sender is the device's incumbent.
+// members, or whether the sender suffices.
 func (s Membership) completesCatchUp(req *Request) bool {
-	if req.Config.handsOver(req.From, Member{req.Device, s.Incarnation}) {
+	if req.Config.catchesUpAlone(req.From, Member{req.Device, s.Incarnation}) {
 		return true
 	}
 	n := 0

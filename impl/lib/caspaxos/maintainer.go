@@ -3,6 +3,7 @@ package caspaxos
 import (
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"sync"
@@ -42,12 +43,24 @@ var ErrStuck = errors.New("the partition has lost its quorum of voters, or its n
 	"run apus repair-voters")
 
 // Advance moves the voters to the ring's primaries, except for incumbents. It returns those that the local device must catch up.
-func (m *Maintainer) Advance() (lagging []Lagging, err error) {
-	const maxSteps = 3 // those of the first configuration
+// It calls transfer only for the recruits of a sole voter, because requests wait for those.
+func (m *Maintainer) Advance(transfer Sync) (lagging []Lagging, err error) {
 	votes := m.poll()
 	if r := votes.repairInProgress(); r != nil {
 		return m.continueRepair(votes, r), nil
 	}
+	grows, failed := m.continueGrowth(votes, transfer)
+	if grows {
+		votes = m.poll()
+	}
+	if lagging, err = m.advance(votes); err == nil && failed != nil {
+		err = fmt.Errorf("%w: %w", ErrGrowth, failed)
+	}
+	return lagging, err
+}
+
+func (m *Maintainer) advance(votes *Votes) (lagging []Lagging, err error) {
+	const maxSteps = 3 // those of the first configuration
 	next := votes.NextStep()
 	survey := sync.OnceValue(m.survey)
 	for n := 0; n < maxSteps && next.Op != Ready && next.Op != Wait && (m.Bootstrap || next.Op == OpJoin || next.Op == OpRevert); n++ {

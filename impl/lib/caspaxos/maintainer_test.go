@@ -46,7 +46,7 @@ func (p *partition) maintainer(self int) *Maintainer {
 
 func (p *partition) advance(t *testing.T, self int) []Lagging {
 	t.Helper()
-	lagging, err := p.maintainer(self).Advance()
+	lagging, err := p.maintainer(self).Advance(nil)
 	require.NoError(t, err)
 	return lagging
 }
@@ -81,7 +81,7 @@ func TestMaintainerRacesWithBootstrap(t *testing.T) {
 		}
 		return send(id, req)
 	}
-	lagging, err := m.Advance()
+	lagging, err := m.Advance(nil)
 	require.NoError(t, err)
 	require.Empty(t, lagging)
 }
@@ -97,7 +97,7 @@ func TestBootstrapDuringRingChange(t *testing.T) {
 			next, _ := iter.Pull(func(pause func(struct{}) bool) {
 				send := m.Send
 				m.Send = func(id int, req *Request) (Response, bool) { pause(struct{}{}); return send(id, req) }
-				_, _ = m.Advance() // only the outcome of later passes matters
+				_, _ = m.Advance(nil) // only the outcome of later passes matters
 			})
 			running = append(running, next)
 		}
@@ -135,7 +135,7 @@ func TestMaintainerBootstraps(t *testing.T) {
 	p := newPartition()
 	passive := p.maintainer(0)
 	passive.Bootstrap = false
-	_, err := passive.Advance()
+	_, err := passive.Advance(nil)
 	require.NoError(t, err)
 	require.False(t, p.states[0].Exists(), "without Bootstrap an unused partition gets no state")
 
@@ -245,7 +245,7 @@ func TestMaintainerReportsLostQuorum(t *testing.T) {
 		p := bootstrapped(t)
 		c.change(p)
 		before := p.epochs()
-		lagging, err := p.maintainer(0).Advance()
+		lagging, err := p.maintainer(0).Advance(nil)
 		require.Equal(t, c.want, err, name)
 		require.Empty(t, lagging, name)
 		require.Equal(t, before, p.epochs(), name)
@@ -279,7 +279,7 @@ func TestBootstrapResumesAfterDiskReplacement(t *testing.T) {
 		p.down[2] = p.down[2] || req.Op == OpOffer
 		return send(id, req)
 	}
-	_, err := m.Advance()
+	_, err := m.Advance(nil)
 	require.NoError(t, err)
 	require.NotNil(t, p.states[0].Membership.Config)
 	p.wipe(2)

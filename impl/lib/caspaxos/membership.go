@@ -95,10 +95,10 @@ func (s Membership) Fence() Membership {
 }
 
 // CatchUp records that member from has sent every object that it had when it was fenced. The
-// device joins the configuration once a quorum has done so, or the incumbent of its handover.
+// device joins the configuration once a quorum has done so, or the incumbent of its handover. A recruit needs one member.
 // incarnation must be the device's current one.
 func (s Membership) CatchUp(me, from int, incarnation string, r Config, floor swift.Timestamp) (Membership, bool) {
-	inherits := r.handsOver(from, Member{me, incarnation})
+	inherits := r.catchesUpAlone(from, Member{me, incarnation})
 	switch {
 	case incarnation == "" || incarnation != s.Incarnation || !r.Has(me):
 		return s, false

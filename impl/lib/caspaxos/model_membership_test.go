@@ -56,7 +56,7 @@ func (m *model) advance() {
 	_, _ = (&Maintainer{IDs: ids, Ring: int64(len(m.rings)), Self: ids[0], Bootstrap: !m.hasty, Send: func(id int, req *Request) (Response, bool) {
 		req.Device = id
 		return m.devices[id].handle(req), true
-	}}).Advance()
+	}}).Advance(func(to int, _ bool) error { m.store(m.devices[to], m.devices[ids[0]].have); return nil })
 }
 
 // replaceTwo wipes two of five devices and has the others catch them up. Two proposers then compete to list them.

@@ -225,7 +225,7 @@ func (m *model) client(yield func(struct{}) bool, name string) {
 	if m.hasty && m.rng.IntN(3) == 0 {
 		ring = m.rng.IntN(len(m.rings))
 	}
-	read := m.state(m.devices[m.rings[ring][m.rng.IntN(m.n)]])
+	read := m.state(m.devices[m.rings[ring][m.rng.IntN(len(m.rings[ring]))]])
 	holds := func(s State) bool { return s.Exists == read.Exists && s.ETag == read.ETag }
 	queried, cfg := m.reachQuorum(yield, ring)
 	if cfg == nil {
@@ -302,7 +302,7 @@ func (m *model) accept(yield func(struct{}) bool, name string, v *Votes, cfg *Co
 		}
 	}
 	switch {
-	case counted >= swift.Majority(m.n):
+	case counted >= swift.Majority(len(cfg.Members)):
 		m.writes[number].outcome = "written"
 		if cfg.nonMembers(v.IDs) > 0 {
 			m.counts["written with an older ring"]++

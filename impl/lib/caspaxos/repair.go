@@ -137,17 +137,20 @@ const (
 	Unreachable                  // a quorum needs a device that has not responded
 	NeedsRepair                  // no step leads to a quorum in a configuration of the primaries
 	Moving                       // incumbents vote in the places of some primaries
+	Growing                      // one of several primaries is the sole voter
 )
 
 // Condition classifies the voters. The ring must be the newest one.
 func (v *Votes) Condition() Condition {
 	latest, newest := v.Latest(), v.newest()
-	switch {
+	switch _, isSole := latest.SoleVoter(v.IDs); {
 	case v.repairInProgress() != nil:
 		return Repairing
 	case latest == nil && !newest.isRepair():
 		return Unused
-	case len(v.Responses) < len(v.IDs) && v.HasQuorum():
+	case isSole && v.Ring > latest.Ring:
+		return Growing
+	case len(v.Responses) < len(v.IDs) && v.HasQuorum(), v.awaitsRecruit():
 		return Incomplete
 	case len(v.Responses) < len(v.IDs):
 		return Unreachable

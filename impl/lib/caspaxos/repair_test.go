@@ -19,7 +19,7 @@ func (p *partition) condition() Condition { return p.maintainer(0).Poll().Condit
 func (p *partition) pass() {
 	for _, id := range p.ids {
 		m := p.maintainer(id)
-		lagging, _ := m.Advance() // the condition shows the outcome
+		lagging, _ := m.Advance(nil) // the condition shows the outcome
 		for _, to := range lagging {
 			_, _ = m.CatchUp(to, func() error { return nil })
 		}
@@ -201,7 +201,7 @@ func (r *repairRun) replicate(rng *rand.Rand, self int, pause func()) {
 		return send(id, req)
 	}
 	for range 6 {
-		lagging, _ := m.Advance() // the partition is stuck at first
+		lagging, _ := m.Advance(nil) // the partition is stuck at first
 		for _, to := range lagging {
 			_, _ = m.CatchUp(to, func() error { pause(); maps.Copy(r.data[to.ID], r.data[self]); return nil })
 		}

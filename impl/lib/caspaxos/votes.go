@@ -64,7 +64,8 @@ func (v *Votes) nextStep() Step {
 	}
 	nonMembers := latest.nonMembers(v.IDs)
 	next := v.successor(latest)
-	switch {
+	switch _, isSole := latest.SoleVoter(v.IDs); {
+	case isSole: // until its Maintainer has copied the data
 	case v.Ring < latest.Ring && !next.sameDevices(latest): // an older ring may use the voters, but not move them back
 	case len(v.IDs) != len(latest.Members) || nonMembers > 1 || nonMembers == 1 && v.Ring == latest.Ring:
 		return Step{Op: Wait}
@@ -88,7 +89,7 @@ func (v *Votes) HasQuorum() bool {
 // voters. Callers must therefore query again before they give up.
 func (v *Votes) Stuck() bool {
 	latest := v.Latest()
-	return len(v.Responses) == len(v.IDs) && latest != nil && latest.Ring <= v.Ring && v.NextStep().Op == Wait
+	return len(v.Responses) == len(v.IDs) && latest != nil && latest.Ring <= v.Ring && v.NextStep().Op == Wait && !v.awaitsRecruit()
 }
 
 // Latest returns the newest configuration that any device has joined, or nil. Among those of one epoch
@@ -193,6 +194,11 @@ func (v *Votes) successor(r *Config) Config {
 			incarnation = a.Incarnation // it may have been caught up
 		}
 		next.Members = append(next.Members, Member{id, incarnation})
+	}
+	for _, m := range r.Recruits {
+		if next.sameDevices(r) && next.incarnation(m.ID) == "" {
+			next.Recruits = append(next.Recruits, m)
+		}
 	}
 	return next
 }

@@ -68,8 +68,8 @@
 //   - In a container that has never had versioning, a PUT that a POST overtakes gets 503. If a replica
 //     that has missed the POST stores it, it takes effect with the metadata of the POST.
 //   - If a device was down while its partitions moved, a conditional write that got 503 there can
-//     still replace another write that got 503, even one that has been read since. Empty such a
-//     device before it rejoins.
+//     still replace another write that got 503, even one that has been read since. Self-repair
+//     takes such a device back with its data. Any later write of the key ends the risk.
 //   - A CompleteMultipartUpload that is repeated after a 503 can get NoSuchUpload although its
 //     object exists. A read of the object is no proof that the write will last, and so only the
 //     request that has written the object reports success.

@@ -34,6 +34,9 @@ func Any(Vote) bool { return true }
 // Exists reports whether the votes include a quorum.
 func Exists(votes []Vote) bool { return Has(votes, Any) }
 
+// IsSole reports whether the votes include that of a configuration with one member.
+func IsSole(votes []Vote) bool { return Of(votes, Any).size() == 1 }
+
 // Fresh reports whether s includes every state that was stable before the votes were requested.
 func Fresh(votes []Vote, s State) bool {
 	return Has(votes, func(v Vote) bool { return s.Covers(v.State) })

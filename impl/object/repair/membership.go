@@ -84,17 +84,18 @@ func (p *Pass) UpdateMembership(ctx context.Context, j *Job, syncFully SyncFunc)
 		return
 	}
 	m := p.maintainer(ctx, j)
-	all, err := m.Advance()
-	if errors.Is(err, caspaxos.ErrSurvey) {
+	sync := func(to int, urgent bool) error {
+		return j.Device.WhileMounted(j.Policy, func() error { return syncFully(ctx, j.Ring.Slots()[to], urgent) })
+	}
+	all, err := m.Advance(sync)
+	if errors.Is(err, caspaxos.ErrSurvey) || errors.Is(err, caspaxos.ErrGrowth) {
 		p.daemon.Log(ctx, slog.LevelInfo, err.Error(), j.LogAttrs()...)
 	} else if err != nil {
 		p.daemon.Log(ctx, slog.LevelError, err.Error(), j.LogAttrs()...)
 	}
 	for _, lagging := range all {
 		to := j.Ring.Slots()[lagging.ID]
-		joined, err := m.CatchUp(lagging, func() error {
-			return j.Device.WhileMounted(j.Policy, func() error { return syncFully(ctx, to, false) })
-		})
+		joined, err := m.CatchUp(lagging, func() error { return sync(to.ID, false) })
 		if rare.SeatRegained.HitIf(joined); err != nil {
 			p.daemon.Log(ctx, slog.LevelInfo, "cannot yet catch up a new voter", append(j.LogAttrs(), slog.String("node", to.ReplicationAddr()+"/"+to.Device), slog.Any("error", err))...)
 		}

@@ -4,12 +4,14 @@
 // In each pass a [Tracker] requests the caspaxos.Index of every device that shares a partition with the node, and names
 // the digest that it already has. The servers respond from a [Cache]. While no digest changes, neither side does any
 // work for each partition. A device that has lost its disk has another digest. The partitions of a device that
-// does not respond with an index, such as one of an earlier release, are polled one by one.
+// responds without an index, such as one of an earlier release, are polled one by one. Those of a device that is down
+// are steady if the other primaries agree.
 package voterindex
 
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -31,6 +33,10 @@ const (
 	maxConcurrent  = 32 // requests
 	startupTimeout = 15 * time.Second
 	startupPause   = 500 * time.Millisecond
+
+	// A device lists its ballots files for each batch, so batches grow with the ring. The members of their
+	// configurations must fit in a request.
+	minBatch, batchesPerRing, maxBatchMembers = 512, 32, 8192
 )
 
 // Send sends a request to the server of a device, even a local one. It must be safe for concurrent use.
@@ -45,7 +51,8 @@ type Tracker struct {
 	shared  []uint32 // the partitions of the local devices
 	peers   []int    // their primaries, and the local devices
 	indexes map[int]*caspaxos.Index
-	view    *View // of these indexes; nil if they have changed
+	down    []int // the other nodes' devices that have not responded
+	view    *View // of indexes and down; nil if they have changed
 }
 
 // View is the state of the voters at the start of a pass. It does not change.
@@ -90,27 +97,45 @@ func (t *Tracker) AwaitStartup(ctx context.Context, r *ring.Ring, local []*ring.
 	}
 }
 
-// Bootstrap is like Update, but first creates the voters of the partitions that have none.
+// Bootstrap is like Update, but first creates the voters of the partitions that have none. The nodes divide these
+// among themselves. Each then takes on what the others have left, for as long as there is progress.
 func (t *Tracker) Bootstrap(r *ring.Ring, local []*ring.Device, send Send) *View {
 	vacant := t.Update(r, local, send).vacant
-	if len(vacant) == 0 {
-		return t.view
+	if own := slices.DeleteFunc(slices.Clone(vacant), func(p uint32) bool { return !t.isLocal(creator(r, p)) }); len(own) > 0 {
+		t.create(own, send)
+		vacant = t.Update(r, local, send).vacant
 	}
+	for before := math.MaxInt; len(vacant) > 0 && len(vacant) < before; vacant = t.Update(r, local, send).vacant {
+		before = len(vacant)
+		t.create(vacant, send)
+	}
+	return t.view
+}
+
+// creator returns the primary that is the first to create the voters of a partition. Adjacent partitions mostly
+// have the same, because a device reads fewer files for these.
+func creator(r *ring.Ring, partition uint32) int {
+	ids := PrimaryIDs(r, partition)
+	return ids[int(partition/minBatch)%len(ids)]
+}
+
+// create bootstraps partitions until a device fails to respond.
+func (t *Tracker) create(partitions []uint32, send Send) {
 	b := caspaxos.Bootstrapper{
-		Ring: r.Info().Version, Primaries: func(p uint32) []int { return PrimaryIDs(r, p) },
+		Ring: t.ring.Info().Version, Primaries: func(p uint32) []int { return PrimaryIDs(t.ring, p) },
 		Send: func(requests map[int]*caspaxos.Request) map[int]caspaxos.Response { return sendAll(requests, send) },
 	}
-	for _, d := range r.Devices() {
+	for _, d := range t.ring.Devices() {
 		b.Devices = append(b.Devices, d.ID)
 	}
-	batches := slices.Collect(slices.Chunk(vacant, caspaxos.MaxBatch))
-	first := len(batches) * slices.Index(t.peers, local[0].ID) / len(t.peers) // other nodes begin elsewhere
+	size := max(minBatch, min(len(t.shared)/batchesPerRing, maxBatchMembers/t.ring.Replicas(), caspaxos.MaxBatch))
+	batches := slices.Collect(slices.Chunk(partitions, size))
+	first := len(batches) * slices.Index(t.peers, t.local[0].ID) / len(t.peers) // other nodes begin elsewhere
 	for _, batch := range slices.Concat(batches[first:], batches[:first]) {
 		if !b.Bootstrap(batch) {
-			break
+			return
 		}
 	}
-	return t.Update(r, local, send)
 }
 
 // PrimaryIDs returns the IDs of a partition's primaries, in order.
@@ -158,15 +183,21 @@ func (t *Tracker) fetch(r *ring.Ring, local []*ring.Device, send Send) (responde
 	}
 	responses, indexes := sendAll(requests, send), map[int]*caspaxos.Index{}
 	for id, a := range responses {
-		t.Absences.Note(id, true) // no poll may do so for a long time
 		if known := t.indexes[id]; a.Index != nil && known != nil && known.Digest == a.Index.Digest {
 			indexes[id] = known
 		} else if a.Index != nil {
 			indexes[id] = a.Index
 		}
 	}
-	if !maps.Equal(indexes, t.indexes) {
-		t.indexes, t.view = indexes, nil
+	var down []int
+	for _, id := range t.peers {
+		_, responded := responses[id]
+		if t.Absences.Note(id, responded); !responded && !t.isLocal(id) { // no poll may note it for a long time
+			down = append(down, id)
+		}
+	}
+	if !maps.Equal(indexes, t.indexes) || !slices.Equal(down, t.down) {
+		t.indexes, t.down, t.view = indexes, down, nil
 	}
 	return len(responses) == len(requests)
 }
@@ -176,7 +207,7 @@ func (t *Tracker) compare() *View {
 	for _, p := range t.shared {
 		ids, list := PrimaryIDs(t.ring, p), v.pending
 		mayVote := func(id int) bool { return t.indexes[id] == nil || t.indexes[id].Standing(p) != caspaxos.Standing{} }
-		if caspaxos.IsSteady(p, t.ring.PartPower(), ids, t.indexes) {
+		if caspaxos.IsSteady(p, t.ring.PartPower(), ids, t.indexes, t.down...) {
 			list = v.steady
 		} else if !slices.ContainsFunc(ids, mayVote) {
 			v.vacant = append(v.vacant, p)
