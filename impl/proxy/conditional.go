@@ -34,7 +34,7 @@ func (c *call) condition() func(caspaxos.State) bool {
 // writeIf performs a conditional PUT or DELETE.
 func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http.Header) *web.Response {
 	part := t.ring.Partition(c.swift.Hasher.Hash(c.path))
-	if n := len(t.ring.Primaries(part)); n < 3 && len(t.ring.Devices()) > 1 && !c.prechecked() {
+	if n := len(t.ring.Primaries(part)); n < 3 && len(t.ring.Devices()) > 1 && !t.policy.Strong && !c.prechecked() {
 		return web.Plain(http.StatusNotImplemented, "Conditional writes need a storage policy of 3 replicas; %s has %d", t.policy.Name, n)
 	}
 	for _, h := range headers {

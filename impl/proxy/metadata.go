@@ -92,9 +92,11 @@ func (p replicas) send(ctx context.Context, r fanout.DevicesRequest) []metaupdat
 	return responses
 }
 
-func (p replicas) inspect() (*metaupdate.View, error) {
+func (p *replicas) inspect() (*metaupdate.View, error) {
 	if p.t.policy.Strong && p.c.settle(p.t, http.Header{}).Status >= http.StatusInternalServerError {
 		return nil, metaupdate.ErrNoMajority
+	} else if p.t.policy.Strong { // the votes may have shown another number of voters
+		p.devices = slices.Clone(p.c.primaries(p.t))
 	}
 	return metaupdate.Inspect(p.Head(p.c.ctx))
 }

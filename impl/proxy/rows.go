@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"apus/impl/client/info"
+	"apus/impl/lib/quorum"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -103,9 +104,19 @@ func (c *call) sendRows(container swift.Path, body []byte) *web.Response {
 	}
 	header := c.backendHeader()
 	header.Set("Content-Type", c.req.Header.Get("Content-Type"))
+	toSoleVoter := nodes.Replicas() == 1 && containers.Replicas() > 1
+	if toSoleVoter {
+		askForVote(header, containers)
+	}
 	responses := c.fan.Each(c.ctx, fanout.EachRequest{
 		Method: updateVerb, Entity: container.String(), Headers: repeat(header, nodes.Replicas()), Body: body,
 		Nodes: nodes, TxnID: c.req.Meta.TxnID,
 	})
+	if toSoleVoter && responses[0].Status/100 == 2 && !quorum.Exists(fanout.Votes(responses)) {
+		if c.nodes(containers, container).Replicas() > 1 { // its vote has named the others, which have been caught up without these rows
+			return c.sendRows(container, body)
+		}
+		return c.noQuorum("container")
+	}
 	return clientResponse(fanout.Best(responses, swift.WriteQuorum(len(responses)), nil))
 }

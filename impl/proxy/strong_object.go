@@ -96,11 +96,15 @@ func (c *call) queryVotes(t target, h http.Header) ([]quorum.Vote, []int) {
 // votesOnWrite returns the votes in the results of a write. If the voters were between two configurations, it asks again.
 func (c *call) votesOnWrite(t target, results []fanout.Result) []quorum.Vote {
 	votes := slices.DeleteFunc(fanout.Votes(results), func(v quorum.Vote) bool { return v.Config == "" })
-	if len(votes) < swift.Majority(t.ring.Replicas()) || quorum.Exists(votes) {
+	grown := len(votes) > 0 && quorum.IsSole(c.firstPhase)
+	if len(votes) < swift.Majority(t.ring.Replicas()) && !grown || quorum.Exists(votes) {
 		return votes
 	}
 	if quorum.Has(c.laterVotes, func(v quorum.Vote) bool { return !v.Meta.Before(c.stamp) }) {
 		return c.laterVotes // another query could reach a node that is still writing
+	}
+	if grown { // only the former sole voter has got the write
+		c.settle(t, http.Header{})
 	}
 	votes, _ = c.queryVotes(t, c.objectHeader(t))
 	for i, v := range votes { // unlike a vote on a write, these ignore the promises in a device's floor

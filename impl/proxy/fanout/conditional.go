@@ -72,6 +72,7 @@ type conditional struct {
 	unsupported    bool   // a node does not support the protocol
 	includeLimited bool   // also query error-limited nodes
 	upload         *stagedUpload
+	members        int // of the voter configuration; fewer than the nodes while a sole voter serves
 	// unsettled lists the nodes that were last sent a ballot, unless all have accepted it.
 	unsettled []int
 	log       *slog.Logger // may be nil
@@ -185,9 +186,9 @@ func (c *conditional) attempt() (a Result, at swift.Timestamp, retry bool, err e
 // needed returns the number of primaries that must take part in the write.
 func (c *conditional) needed() int {
 	if c.r.Encoder == nil {
-		return swift.Majority(len(c.nodes))
+		return swift.Majority(c.members)
 	}
-	return max(swift.Majority(len(c.nodes)), c.r.Encoder.Quorum())
+	return max(swift.Majority(c.members), c.r.Encoder.Quorum())
 }
 
 // chooseAcceptors returns the nodes that get the ballot. Reads may have to wait for each of them after a race, so

@@ -64,6 +64,7 @@ func (c *conditional) establishConfig() (*caspaxos.Votes, *caspaxos.Config) {
 			if len(next.To) > 0 {
 				c.collectVotes(caspaxos.OpJoin, next.To, func(a *caspaxos.Request) { a.Config = &next.Config })
 			}
+			c.members = len(next.Config.Members)
 			return v, &next.Config
 		case caspaxos.OpJoin: // sequentially, and only until a node refuses; see caspaxos.Step
 			for _, id := range next.To {

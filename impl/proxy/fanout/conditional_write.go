@@ -98,7 +98,7 @@ func (c *conditional) stage(to []int) (a Result, done bool, err error) {
 	n := len(c.nodes)
 	u := &stagedUpload{Uploads: c.f.Uploads(c.ctx, c.iter, c.r.Entity, c.r.TxnID, c.r.Length, n), encoder: c.r.Encoder}
 	if c.upload = u; u.encoder == nil {
-		u.encoder = &replicaEncoder{r: c.r, needed: swift.Majority(n), mime: backend.MIMEBody{Boundary: rand.Text()}}
+		u.encoder = &replicaEncoder{r: c.r, needed: c.needed(), mime: backend.MIMEBody{Boundary: rand.Text()}}
 	}
 	u.Require(c.needed(), true)
 	for i, node := range c.nodes {

@@ -119,7 +119,7 @@ func (p *Poll) readPrimaries(ctx context.Context, nodes []*Node, first int, eval
 	if p.asked, p.decided = nodes, countPrimaries(results) >= p.Majority(); p.Strong == nil {
 		return results
 	}
-	for n := 0; n < maxWidenings && p.Strong(results) && !p.HasMajority(results); n++ {
+	for n := 0; n < maxWidenings && p.Strong(results) && (!p.HasMajority(results) || p.r.Nodes.outnumbersVoters()); n++ {
 		before := p.r.Nodes
 		if nodes = p.f.widen(ctx, &p.r, nodes, countPrimaries(results)); nodes == nil {
 			break

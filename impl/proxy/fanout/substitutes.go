@@ -12,8 +12,8 @@ import (
 	"apus/impl/ring"
 )
 
-// While a replica moves, the voters of its partition differ from the primaries of the proxy's ring; see "Moving a
-// replica" in package caspaxos. The proxy learns that from their votes, and then treats the voters as the primaries.
+// While a replica moves or is added, the voters of its partition differ from the primaries of the proxy's ring; see
+// package caspaxos. The proxy learns that from their votes, and then treats the voters as the primaries.
 
 // Primaries returns the primaries of a partition, with the voters that are known to substitute for them.
 func (f *Fanout) Primaries(r *ring.Ring, part uint32) []*ring.Device {
@@ -40,6 +40,9 @@ func votersIn(config *caspaxos.Config, r *ring.Ring, part uint32) []*ring.Device
 	ids := make([]int, len(devices))
 	for i, d := range devices {
 		ids[i] = d.ID
+	}
+	if id, isSole := config.SoleVoter(ids); isSole {
+		return []*ring.Device{locate(id)}
 	}
 	devices = slices.Clone(devices)
 	for primary, member := range config.Substitutes(ids, func(id int) bool { return locate(id) != nil }) {
@@ -73,6 +76,9 @@ func (n *Nodes) learnVoters(h http.Header) {
 
 // outdated reports whether the proxy has learned of other voters since n was created. Restart has those.
 func (n *Nodes) outdated() bool { return !sameDevices(n.primaries, n.f.Primaries(n.ring, n.part)) }
+
+// outnumbersVoters reports whether the proxy has learned that a majority of the primaries of n do not vote.
+func (n *Nodes) outnumbersVoters() bool { return n.replicas > len(n.f.Primaries(n.ring, n.part)) }
 
 // withoutQuorum returns the progress of a read that has no quorum of voters yet. It does not wait for the wrong nodes.
 func (n *Nodes) withoutQuorum() progress {
