@@ -57,6 +57,7 @@ type buildEnv struct {
 	advice         []string        // warnings about likely mistakes in other files
 	own            *config.Section // the daemon's own section
 	swift          *config.Swift
+	swiftDir       string
 	rings          *ring.Store
 	guard          *label.Guard      // nil without devices
 	identity       *nodetls.Identity // nil unless the nodes use TLS
@@ -234,7 +235,7 @@ func withLog(h *host.Host, section *config.Section, prefix string, kind Kind) *h
 // openRings sets up the ring store for a directory, which logs replacement rings that cannot
 // be used.
 func (p *buildEnv) openRings(dir string) {
-	p.rings = p.swift.Policies.Rings(p.host.FS, dir)
+	p.swiftDir, p.rings = dir, p.swift.Policies.Rings(p.host.FS, dir)
 	p.rings.Report = func(name string, err error) {
 		if err != nil {
 			p.log.Error("cannot use the new ring; keeping the old one", "ring", name, "error", err)

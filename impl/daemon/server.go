@@ -20,6 +20,7 @@ import (
 	"apus/impl/object"
 	"apus/impl/proxy"
 	"apus/impl/storage/health"
+	"apus/impl/storage/voterindex"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -69,6 +70,7 @@ func (s *server) run(ctx context.Context, ready chan<- struct{}, finish <-chan s
 		r.Recover(ctx)
 	}
 	defer s.env.keepLabels(ctx)()
+	defer s.env.followRelinkOrders(ctx)()
 	var err error
 	if s.ports != nil {
 		err = s.ports.serve(ctx, ready, finish)
@@ -165,6 +167,9 @@ func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, w
 	var handler web.Handler = a
 	if p.kind != ProxyServer { // inside the filters, so that recon learns of the proxies that are refused
 		handler = refuseOtherHashes(p.swift.Hasher, p.log, a)
+	}
+	if a, ok := a.(interface{ VoterCache() *voterindex.Cache }); ok {
+		env.Voters = a.VoterCache()
 	}
 	env.Proxy = handler
 	handler, err = wrap(p, env, filters, handler)

@@ -39,6 +39,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/ring"
+	"apus/impl/storage/voterindex"
 	"apus/impl/web"
 )
 
@@ -64,6 +65,8 @@ type Env struct {
 	WrapServer func(web.Filter)
 	// Risks describes the daemon's settings that weaken strong consistency.
 	Risks []string
+	// Voters is the app's cache of the memberships on its devices, or nil if it has none.
+	Voters *voterindex.Cache
 }
 
 // Rings finds rings by name: "account", "container", "object", "object-1", ….

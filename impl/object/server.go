@@ -38,6 +38,7 @@ import (
 	"apus/impl/storage/ballast"
 	"apus/impl/storage/devices"
 	"apus/impl/storage/diskfile"
+	"apus/impl/storage/voterindex"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/telemetry/accesslog"
@@ -428,3 +429,6 @@ func (c *call) openOptions() diskfile.OpenOptions {
 }
 
 func (c *call) boolHeader(header string) bool { return config.Truth(c.Header.Get(header)) }
+
+// VoterCache returns the cache of the devices' memberships, which the recon filter shares.
+func (s *Server) VoterCache() *voterindex.Cache { return s.disks.VoterCache() }

@@ -15,7 +15,7 @@ import (
 // healthReport returns the report of the replica health that this node's daemons recorded: per
 // partition for one ring, for the command "apus health", or as a summary of all rings. If a
 // comma-separated list of hashes follows the ring, it reports which of them are present.
-func (f *filter) healthReport(ring string) report {
+func (f *filter) healthReport(ring, query string) report {
 	if ring == "" {
 		return f.shared(ring, func() (any, error) { return f.overview() })
 	}
@@ -37,9 +37,13 @@ func (f *filter) healthReport(ring string) report {
 	case search:
 		return func(context.Context) (any, error) { return health.Locate(f.host, f.disks, k, n, hashes) }
 	default:
-		return f.shared(ring, func() (any, error) {
+		scan, voters := ring+"?"+health.PackedQuery, f.voters
+		if query != health.PackedQuery {
+			scan, voters = ring, nil
+		}
+		return f.shared(scan, func() (any, error) {
 			id := health.ReadRingID(f.fs, path.Join(f.swiftDir, health.RingName(k, n)+".ring.gz"))
-			status, err := health.ReadStatus(f.host, f.disks, k, n)
+			status, err := health.ReadPackedStatus(f.host, f.disks, k, n, voters)
 			status.Ring, status.Proxies, status.Risks, status.Hash = id, f.proxies.Recent(), f.risks, f.hash
 			if err != nil {
 				return nil, err
@@ -74,7 +78,7 @@ func (f *filter) shared(ring string, scan func() (any, error)) report {
 func (f *filter) overview() (any, error) {
 	out := map[string]any{}
 	add := func(name string, kind health.Kind, index int) error {
-		a, err := health.ReadStatus(f.host, f.disks, kind, index)
+		a, err := health.ReadPackedStatus(f.host, f.disks, kind, index, f.voters)
 		out[name] = a.Overview()
 		return err
 	}

@@ -23,6 +23,7 @@ import (
 	"apus/impl/storage/devices"
 	"apus/impl/storage/health"
 	"apus/impl/storage/secretusage"
+	"apus/impl/storage/voterindex"
 	"apus/impl/swift"
 	"apus/impl/telemetry/recon"
 	"apus/impl/web"
@@ -42,6 +43,7 @@ type filter struct {
 	policies *policy.Set
 	scans    *singleflight.Group // deduplicates health scans, by ring
 	proxies  *health.Proxies
+	voters   *voterindex.Cache // may be nil
 	risks    []string
 	hash     string // the fingerprint of the hash prefix and suffix
 }
@@ -60,7 +62,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		cache:   recon.New(env.Host.FS, opts.String("recon_cache_path", recon.DefaultPath)),
 		devices: devices.ReadRoot(opts), swiftDir: dir, rings: rings,
 		host: env.Host, disks: devices.ReadConfig(opts), policies: env.Swift.Policies, scans: new(singleflight.Group),
-		proxies: new(health.Proxies), risks: env.Risks, hash: env.Swift.Hasher.Fingerprint(),
+		proxies: new(health.Proxies), voters: env.Voters, risks: env.Risks, hash: env.Swift.Hasher.Fingerprint(),
 	}
 	return func(next web.Handler) web.Handler {
 		g := f
@@ -76,7 +78,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		f.proxies.Note(req.RemoteAddr, req.Header)
 		return f.next.Serve(ctx, req)
 	}
-	show := f.route(rest)
+	show := f.route(rest, req.RawQuery)
 	if show == nil {
 		return web.Text(http.StatusNotFound, "Invalid path: "+swift.QuotePath(req.Path), "text/plain")
 	}
@@ -99,13 +101,13 @@ type report func(ctx context.Context) (any, error)
 
 // route returns the report for a path without its "/recon/" prefix, or nil. A check that takes
 // no type ignores the rest of the path.
-func (f *filter) route(rest string) report {
+func (f *filter) route(rest, query string) report {
 	check, kind, typed := strings.Cut(rest, "/")
 	if check == "replication" && !typed {
 		kind = "object" // for compatibility with clients that predate types
 	}
 	if check == "whole" {
-		return f.healthReport(kind)
+		return f.healthReport(kind, query)
 	}
 	if check == "root_secrets" {
 		return f.secretUsage(secretusage.Server(kind))

@@ -35,7 +35,7 @@ type devicePass struct {
 func (n *run) device(ctx context.Context, name string, rg *RingFile, limiter *sweep.Limiter) {
 	p := &devicePass{run: n, ring: rg, log: n.log.With("device", name, "policy", rg.Policy.Name)}
 	p.report = PolicyProgress{
-		Step: n.Step, PartPower: rg.PartPower(), NextPartPower: rg.Info().NextPartPower, RingMD5: rg.MD5, StartTime: n.now(),
+		Step: n.Step, PartPower: rg.PartPower(), NextPartPower: rg.nextPower(), RingMD5: rg.MD5, StartTime: n.now(),
 	}
 	var err error
 	if p.dev, err = n.manager.Device(name); err != nil {
@@ -75,6 +75,12 @@ func (p *devicePass) partitions(ctx context.Context, limiter *sweep.Limiter) (er
 		return err
 	}
 	pending := p.state.pending(onDevice)
+	if p.ordered && p.Step == Cleanup { // a device that has missed the relink has no state that tells it to ascend
+		slices.Sort(pending)
+	}
+	if p.ordered && len(pending) == 0 { // the agent needs the state file even of an empty device
+		p.unsaved++
+	}
 	p.progress.set(ctx, p.dev.Name, p.ring.Policy.Index, p.snapshot(), true)
 	defer p.saveState(ctx)
 	for _, part := range pending {
@@ -98,7 +104,7 @@ func (p *devicePass) checkRing() error {
 		return nil
 	}
 	now, err := p.rings.Ring(p.ring.Policy.RingName())
-	if err == nil && (now.PartPower() != p.ring.PartPower() || StepFor(now) == Relink) {
+	if err == nil && (now.PartPower() != p.ring.PartPower() || StepFor(now) == Relink && !p.ring.missed) {
 		err = errors.New("the ring has moved on to another partition power increase")
 	}
 	return err
@@ -107,7 +113,7 @@ func (p *devicePass) checkRing() error {
 // lock waits until no other relinker works on the device and policy.
 func (p *devicePass) lock(ctx context.Context, limiter *sweep.Limiter) (*diskfile.Relinker, error) {
 	opts := diskfile.RelinkOptions{
-		Power: p.ring.Info().NextPartPower, Cleanup: p.Step == Cleanup, Clobber: p.clobber,
+		Power: p.ring.nextPower(), Cleanup: p.Step == Cleanup, Clobber: p.clobber,
 		Throttle: func(ctx context.Context) error { return limiter.Wait(ctx, 1) },
 		OnError:  func(err error) { p.log.Error("Error relinking", "error", err) },
 	}

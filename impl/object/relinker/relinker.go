@@ -1,7 +1,7 @@
 // Package relinker implements the two steps of a partition power increase that run on the storage
 // nodes. [Relink] links every object into its partition at the next power. [Cleanup], after the
 // ring has switched or the increase was cancelled, removes the links that the ring no longer uses.
-// Both run next to the object server, and resume after an interruption.
+// Both run next to the object server, and resume after an interruption. In a managed cluster a [Follower] runs them.
 //
 // # State files
 //
@@ -124,6 +124,7 @@ type Relinker struct {
 
 	workers       int // -1 means one per device
 	perSecond     float64
+	hasRate       bool // files_per_second is set
 	statsInterval time.Duration
 	clobber       bool
 }
@@ -136,6 +137,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (
 		recon:         recon.New(h.FS, opts.String("recon_cache_path", recon.DefaultPath)),
 		workers:       -1,
 		perSecond:     opts.Float("files_per_second", 0, 0, 1e9),
+		hasRate:       opts.String("files_per_second", "") != "",
 		statsInterval: opts.Seconds("stats_interval", 5*time.Minute),
 		clobber:       opts.Bool("clobber_hardlink_collisions", false),
 	}
@@ -156,11 +158,12 @@ type run struct {
 	manager  *diskfile.Manager
 	rings    *ring.Store // follows the ring files during the run
 	progress *progress
+	ordered  bool // it carries out an Order
 }
 
 // Run performs a step for the policies whose ring files call for it, and returns the totals.
 func (r *Relinker) Run(ctx context.Context, job Job) (total diskfile.RelinkStats, err error) {
-	n := &run{Relinker: r, Job: job, log: r.host.Log.With("step", string(job.Step))}
+	n := r.newRun(job)
 	rings, err := n.loadRings()
 	if err != nil {
 		return total, err
@@ -174,6 +177,16 @@ func (r *Relinker) Run(ctx context.Context, job Job) (total diskfile.RelinkStats
 			return total, fmt.Errorf("--partition %d: no ring that is being increased has that partition", part)
 		}
 	}
+	return n.perform(ctx, rings)
+}
+
+func (r *Relinker) newRun(job Job) *run {
+	return &run{Relinker: r, Job: job, log: r.host.Log.With("step", string(job.Step))}
+}
+
+// perform performs the step for some rings.
+func (n *run) perform(ctx context.Context, rings []*RingFile) (total diskfile.RelinkStats, err error) {
+	r := n.Relinker
 	names, err := n.deviceNames()
 	if err != nil {
 		return total, err

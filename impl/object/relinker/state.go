@@ -23,6 +23,16 @@ type RingFile struct {
 	Policy   *policy.Policy
 	MD5      string // as /recon/ringmd5 reports it
 	Modified time.Time
+	// missed means that the step is the cleanup of devices that have missed increases, whichever step the ring calls for.
+	missed bool
+}
+
+// nextPower returns the partition power at which the step leaves every object.
+func (rg *RingFile) nextPower() int {
+	if rg.missed {
+		return rg.PartPower()
+	}
+	return rg.Info().NextPartPower
 }
 
 // Limits for files that are read into memory.
@@ -50,7 +60,7 @@ func LoadRing(fsys host.FS, dir string, p *policy.Policy) (*RingFile, error) {
 		return nil, fmt.Errorf("%s: next_part_power is %d and the partition power is %d; write the ring again with swift-ring-builder", name, next, r.PartPower())
 	}
 	sum := md5.Sum(raw)
-	return &RingFile{r, p, hex.EncodeToString(sum[:]), info.ModTime()}, nil
+	return &RingFile{Ring: r, Policy: p, MD5: hex.EncodeToString(sum[:]), Modified: info.ModTime()}, nil
 }
 
 // state is the content of a state file.
@@ -83,7 +93,7 @@ func loadState(fsys host.FS, device string, rg *RingFile) (*state, error) {
 
 // resume returns the part of a state file's content that is valid for a ring.
 func resume(raw []byte, modified time.Time, rg *RingFile) *state {
-	s := &state{PartPower: rg.PartPower(), NextPartPower: rg.Info().NextPartPower, Done: map[uint32]bool{}, RingMD5: rg.MD5}
+	s := &state{PartPower: rg.PartPower(), NextPartPower: rg.nextPower(), Done: map[uint32]bool{}, RingMD5: rg.MD5}
 	var old state
 	if json.Unmarshal(raw, &old) != nil || old.Done == nil || old.NextPartPower != s.NextPartPower {
 		return s

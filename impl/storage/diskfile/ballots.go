@@ -273,10 +273,13 @@ func (d *Device) removeBallots(p *policy.Policy, objects []RemoteState) error {
 		return nil
 	}
 	return d.withBallotsTable(p, false, func(t *ballotsTable) error {
+		if err := t.list(); err != nil {
+			return err
+		}
 		for _, e := range objects {
 			partition, found, err := t.find(e.Hash, 0)
 			if found {
-				err = t.discard(partition)
+				err = t.discard(ballotsName{partition: partition})
 			} else if err == nil {
 				err = t.discardCorrupt(e.Hash)
 			}
@@ -297,7 +300,7 @@ func (d *Device) DiscardBallots(p *policy.Policy, partition uint32, power int) e
 		} else if !found {
 			return t.discardCorrupt(hash)
 		}
-		return t.discard(partition)
+		return t.discard(ballotsName{partition: partition})
 	}))
 }
 

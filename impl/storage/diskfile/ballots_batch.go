@@ -12,9 +12,12 @@ import (
 
 func (d *Device) ballotsDirOf(p *policy.Policy) string { return path.Dir(d.ballotsFile(p, 0)) }
 
+// VoterCache returns the cache from which the devices respond with their indexes.
+func (m *Manager) VoterCache() *voterindex.Cache { return &m.voterIndexes }
+
 // VoterIndex responds to a request for the device's caspaxos.Index in a policy.
 func (d *Device) VoterIndex(p *policy.Policy, a *caspaxos.Request) (caspaxos.Response, error) {
-	index, err := d.m.voterIndexes.Read(d.fs, d.ballotsDirOf(p), &d.m.ballotsParser)
+	index, err := d.m.voterIndexes.Read(d.fs, d.ballotsDirOf(p))
 	if err != nil {
 		return caspaxos.Response{}, wrapError("diskfile.VoterIndex", d.ballotsDirOf(p), err)
 	}
@@ -49,7 +52,7 @@ func (d *Device) VoteBatch(p *policy.Policy, a *caspaxos.Request) (caspaxos.Resp
 	return caspaxos.Response{Done: true, Batch: b.results}, wrapError(op, d.ballotsDirOf(p), err)
 }
 
-// ballotsBatch lists the ballots directory once for all its partitions. Each one without a file would otherwise do so.
+// ballotsBatch lists the ballots directory once for all its partitions. It splits no file meanwhile, which would delay other requests.
 type ballotsBatch struct {
 	dev        *Device
 	policy     *policy.Policy
@@ -86,8 +89,9 @@ func (b *ballotsBatch) query(a *caspaxos.Request) error {
 	}
 	hasState := make([]bool, len(b.partitions))
 	err := d.withBallotsTable(b.policy, false, func(t *ballotsTable) (err error) {
+		err = t.list()
 		for i := 0; i < len(hasState) && err == nil; i++ {
-			_, hasState[i], err = t.find(firstHash(b.partitions[i], a.Power), a.Power)
+			_, hasState[i], err = t.covering(firstHash(b.partitions[i], a.Power), 0)
 		}
 		return err
 	})
@@ -112,6 +116,9 @@ func (b *ballotsBatch) query(a *caspaxos.Request) error {
 // create handles OpInit for the partitions that have no voting state at any partition power. The names of their
 // files are durable before these hold any state.
 func (b *ballotsBatch) create(t *ballotsTable) error {
+	if err := t.list(); err != nil {
+		return err
+	}
 	d, created := b.dev, make([]bool, len(b.partitions))
 	for i, partition := range b.partitions {
 		vacant, err := t.isVacant(partition, b.requests[i].Power)
@@ -147,14 +154,14 @@ func (b *ballotsBatch) create(t *ballotsTable) error {
 // Device.locate, it discards corrupt files that may have had some.
 func (t *ballotsTable) isVacant(partition uint32, power int) (bool, error) {
 	hash := firstHash(partition, power)
-	if _, found, err := t.find(hash, power); err != nil || found {
+	if _, found, err := t.covering(hash, 0); err != nil || found {
 		return false, err
 	}
 	if err := t.discardCorrupt(hash); err != nil {
 		return false, err
 	}
-	if _, listed := t.powers[partition]; listed {
-		return false, nil
+	if has, pending, err := t.powersOf(partition); err != nil || has != powerAbsent || pending != powerAbsent {
+		return false, err
 	}
 	divided, err := t.isDivided(partition, power)
 	return !divided && err == nil, err

@@ -70,13 +70,13 @@ func (o *Object) logReclaimError(err error) {
 func (o *Object) markReclaimed(at swift.Timestamp) error {
 	key := o.ballotsKey()
 	// Few objects have a record, so look without a lock. After a partition power increase the file may not be split yet.
-	for _, partition := range []uint32{key.partition, key.partition / 2} {
-		m, err := o.dev.readBallots(o.dev.ballotsFile(o.Policy, partition), key.name)
+	for _, n := range []ballotsName{{key.partition, false}, {key.partition / 2, false}, {key.partition / 2, true}} {
+		m, err := o.dev.readBallots(o.dev.ballotsPath(o.Policy, n), key.name)
 		if err != nil {
 			return err
 		}
 		if !m.Promise(key.name).HasLoss() {
-			if covers(m, partition, key.hash) { // no other file does
+			if covers(m, n.partition, key.hash) { // no other file does
 				return nil
 			}
 			continue

@@ -4,13 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/ring"
 	"apus/impl/storage/diskfile"
+	"apus/impl/storage/health"
+	"apus/impl/storage/voterindex"
 	"apus/impl/swift"
 	"apus/sim/disk"
 )
@@ -47,31 +55,319 @@ func votingWorld(t *testing.T, seed uint64) *world {
 	return w
 }
 
-// Two increases in a row keep every promise and membership, for proxies with any of the rings,
-// whichever disk operation fails.
-func TestBallotsSplitAnywhere(t *testing.T) {
+// A grid has one object in each partition of gridPower. Its device begins with a membership in each partition
+// of a lower power, and has promised ballot n+1 for object n.
+type grid struct {
+	*world
+	power int
+}
+
+const gridPower = 5
+
+func newGrid(t *testing.T, seed uint64, power int) grid {
+	g := grid{simWorld(t, disk.Config{}, seed), power}
+	for n := range 1 << gridPower {
+		voteAt(t, g.object(t, n, power), power, caspaxos.Request{Op: caspaxos.OpInit, By: g.incarnation(n)})
+		voteAt(t, g.object(t, n, power), power, caspaxos.Request{Op: caspaxos.OpPromise, Ballot: stamp(int64(n + 1)), By: "a"})
+	}
+	return g
+}
+
+func (g grid) incarnation(n int) string { return fmt.Sprint("m", n>>(gridPower-g.power)) }
+
+func (g grid) object(t *testing.T, n, power int) *diskfile.Object {
+	return g.device(t).ObjectByHash(pol, uint32(n>>(gridPower-power)), swift.Hash{byte(n << (8 - gridPower))})
+}
+
+func (g grid) query(t *testing.T, n, power int) (caspaxos.Response, error) {
+	o := g.object(t, n, power)
+	return o.Vote(&caspaxos.Request{Op: caspaxos.OpQuery, Power: power}, readLocalState(o))
+}
+
+func (w *world) pendingSplits(t *testing.T) (names []string) {
+	entries, err := w.host.FS.ReadDir("/srv/node/d1/ballots/objects")
+	must(t, err)
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), ".split") {
+			names = append(names, e.Name())
+		}
+	}
+	return names
+}
+
+// failEach calls do with a new grid for each of its disk operations. That one fails or the power is cut, and check gets
+// the rebooted device.
+func failEach(t *testing.T, prepare func(seed uint64) grid, do func(grid), check func(g grid, when string)) {
 	for _, cut := range []bool{false, true} {
 		for n, over := int64(1), false; !over; n++ {
-			w := votingWorld(t, uint64(n))
-			first, at := w.eighth(t, 2, 3, 0), w.disk().Ops()+n // its file needs the name of the other partition's
+			g := prepare(uint64(n))
+			at := g.disk().Ops() + n
 			if cut {
-				w.disk().SetCrashAt(at)
+				g.disk().SetCrashAt(at)
 			} else {
-				w.disk().FailAt(at, host.ErrIO)
+				g.disk().FailAt(at, host.ErrIO)
 			}
-			_, _ = first.Vote(&caspaxos.Request{Op: caspaxos.OpQuery, Power: 3}, readLocalState(first))
-			over = w.disk().Ops() < at
-			w.boot(t, w.machine.PowerCut(cutModes["random"]))
-			for _, power := range []int{1, 2, 3, 1} {
-				for i := range 8 {
-					a := voteAt(t, w.eighth(t, i, power, 0), power, caspaxos.Request{Op: caspaxos.OpQuery})
-					if a.Incarnation != fmt.Sprint("m", i/4) || a.Seen != stamp(int64(i+1)) {
-						t.Fatalf("cut %v, operation %d, power %d, object %d: %+v", cut, n, power, i, a)
+			do(g)
+			over = g.disk().Ops() < at
+			g.boot(t, g.machine.PowerCut(cutModes["random"]))
+			check(g, fmt.Sprintf("cut %v, operation %d", cut, n))
+		}
+	}
+}
+
+// Increases in a row keep every promise and membership, for proxies with any of the rings,
+// whichever disk operation fails.
+func TestBallotsSplitAnywhere(t *testing.T) {
+	type request struct{ object, power int }
+	for name, requests := range map[string][]request{
+		"the names are taken":               {{8, 4}},
+		"a pending split has the next name": {{0, 3}, {0, 4}, {0, 5}},
+		"a split follows one that failed":   {{8, 3}, {4, 4}, {24, 3}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			failEach(t, func(seed uint64) grid { return newGrid(t, seed, 2) }, func(g grid) {
+				var objects []*diskfile.Object
+				for _, r := range requests {
+					objects = append(objects, g.object(t, r.object, r.power))
+				}
+				for i, o := range objects {
+					_, _ = o.Vote(&caspaxos.Request{Op: caspaxos.OpQuery, Power: requests[i].power}, readLocalState(o))
+				}
+			}, func(g grid, when string) {
+				for _, power := range []int{2, 4} {
+					for n := range 1 << gridPower {
+						a, err := g.query(t, n, power)
+						if err != nil || a.Incarnation != g.incarnation(n) || a.Seen != stamp(int64(n+1)) {
+							t.Fatalf("%s, power %d, object %d: %+v, %v", when, power, n, a, err)
+						}
 					}
 				}
+			})
+		})
+	}
+}
+
+// Under any mix of ring versions, interruptions and discards, a device reports its latest promise or no membership,
+// and discarded state does not return.
+func TestBallotsSplitAtRandom(t *testing.T) {
+	for seed := range uint64(50) {
+		g, rng := newGrid(t, seed, 2), rand.New(rand.NewPCG(seed, 2))
+		var promised [1 << gridPower]int64
+		var mayBeGone, gone [1 << gridPower]bool
+		check := func(n, power int) {
+			a, err := g.query(t, n, power)
+			require.NoError(t, err)
+			if a.Incarnation == "" && mayBeGone[n] {
+				gone[n] = true
+				return
+			}
+			require.False(t, gone[n], "seed %d, object %d", seed, n)
+			require.Equal(t, g.incarnation(n), a.Incarnation, "seed %d, object %d", seed, n)
+			require.Equal(t, stamp(max(promised[n], int64(n+1))), a.Seen, "seed %d, object %d", seed, n)
+		}
+		for step := range int64(40) {
+			n, power := rng.IntN(1<<gridPower), 2+rng.IntN(gridPower-1)
+			switch o := g.object(t, n, power); rng.IntN(10) {
+			case 0:
+				if _, err := g.device(t).VotePartition(pol, uint32(n>>(gridPower-power)), &caspaxos.Request{Op: caspaxos.OpQuery, Power: power}); err != nil {
+					continue // it is split further
+				}
+				must(t, g.device(t).DiscardBallots(pol, uint32(n>>(gridPower-power)), power))
+				for i := range gone {
+					if i>>(gridPower-power) == n>>(gridPower-power) {
+						mayBeGone[i] = true
+					}
+				}
+				gone[n>>(gridPower-power)<<(gridPower-power)] = true
+			case 1, 2, 3, 4:
+				g.disk().SetCrashAt(g.disk().Ops() + 1 + rng.Int64N(60))
+				_, _ = o.Vote(&caspaxos.Request{Op: caspaxos.OpQuery, Power: power}, readLocalState(o))
+				g.boot(t, g.machine.PowerCut(cutModes["random"]))
+			case 5, 6, 7:
+				if !mayBeGone[n] {
+					promised[n] = 100 + step
+					voteAt(t, o, power, caspaxos.Request{Op: caspaxos.OpPromise, Ballot: stamp(promised[n]), By: "a"})
+				}
+			default:
+				check(n, power)
+			}
+		}
+		for _, power := range []int{2, gridPower} {
+			for n := range gone {
+				check(n, power)
 			}
 		}
 	}
+}
+
+// The loss of a partition directory ends the membership also if its split is pending or was interrupted.
+func TestUnknownLossDuringSplit(t *testing.T) {
+	for _, lost := range []struct{ object, power int }{{8, 2}, {12, 3}, {16, 2}, {24, 3}} {
+		failEach(t, func(seed uint64) grid { return newGrid(t, seed, 2) }, func(g grid) { _, _ = g.query(t, 8, 3) }, func(g grid, when string) {
+			must(t, g.device(t).RecordUnknownLoss(pol, uint32(lost.object>>(gridPower-lost.power))))
+			a, err := g.query(t, lost.object, 3)
+			require.NoError(t, err)
+			require.Empty(t, a.Incarnation, "%s, %+v", when, lost)
+		})
+	}
+}
+
+// interruptedBelow fails each operation of a split whose halves find their names taken by a higher power, and so become
+// the partitions 8 to 11 of power 4.
+func interruptedBelow(t *testing.T, check func(g grid, when string)) {
+	failEach(t, func(seed uint64) grid {
+		g := newGrid(t, seed, 2)
+		must(t, g.device(t).DiscardBallots(pol, 1, 2))
+		for _, n := range []int{8, 10} {
+			voteAt(t, g.object(t, n, 4), 4, caspaxos.Request{Op: caspaxos.OpInit, By: "new"})
+		}
+		return g
+	}, func(g grid) { _, _ = g.query(t, 16, 3) }, check)
+}
+
+func TestResumedSplitKeepsLaterPromises(t *testing.T) {
+	interruptedBelow(t, func(g grid, when string) {
+		voteAt(t, g.object(t, 22, 4), 4, caspaxos.Request{Op: caspaxos.OpPromise, Ballot: stamp(50), By: "a"})
+		must(t, g.device(t).DiscardBallots(pol, 5, 4)) // which frees the name of the upper half
+		a, err := g.query(t, 22, 3)
+		require.NoError(t, err)
+		require.Equal(t, stamp(50), a.Seen, when)
+	})
+}
+
+func TestResumedSplitRestoresNoLostState(t *testing.T) {
+	interruptedBelow(t, func(g grid, when string) {
+		if _, err := g.proc.Stat("/srv/node/d1/ballots/objects/2"); err == nil {
+			return // the split has not begun, and a loss concerns only adjacent powers
+		}
+		must(t, g.device(t).RecordUnknownLoss(pol, 11))
+		a, err := g.query(t, 22, 4)
+		require.NoError(t, err)
+		require.Empty(t, a.Incarnation, when)
+	})
+}
+
+// A first vote with an old ring must not create a second state for a half whose split is pending.
+func TestFirstVoteBesidePendingSplit(t *testing.T) {
+	g := newGrid(t, 1, 2)
+	must(t, g.device(t).DiscardBallots(pol, 0, 3))
+	must(t, g.device(t).DiscardBallots(pol, 1, 3))
+	require.Equal(t, []string{"1.split"}, g.pendingSplits(t))
+	require.Equal(t, "new", voteAt(t, g.object(t, 0, 1), 1, caspaxos.Request{Op: caspaxos.OpInit, By: "new"}).Incarnation)
+	require.Equal(t, "m1", voteAt(t, g.object(t, 8, 2), 2, caspaxos.Request{Op: caspaxos.OpQuery}).Incarnation)
+}
+
+// nameWatcher calls a function before a file is opened for creation.
+type nameWatcher struct {
+	host.FS
+	creating func(name string)
+}
+
+func (w nameWatcher) OpenFile(name string, flag int, perm fs.FileMode) (host.File, error) {
+	if flag&host.Create != 0 {
+		w.creating(name)
+	}
+	return w.FS.OpenFile(name, flag, perm)
+}
+
+func TestNameIsReusedAfterDurableRename(t *testing.T) {
+	g, reused := newGrid(t, 1, 2), 0
+	must(t, g.mgr.Close())
+	g.start(t, nameWatcher{g.proc, func(name string) {
+		if _, err := g.proc.Stat(name + ".split"); err == nil {
+			reused++
+			require.True(t, g.disk().KeepsName(strings.TrimPrefix(name, "/srv/node/d1/")+".split"), name)
+		}
+	}}, true)
+	_, err := g.query(t, 8, 3)
+	require.NoError(t, err)
+	require.Equal(t, 2, reused)
+}
+
+// A split that lacks only the removal of its file must not wait for a request, which would never come.
+func TestBallotPartitionsFinishesSplits(t *testing.T) {
+	failEach(t, func(seed uint64) grid { return newGrid(t, seed, 2) }, func(g grid) { _, _ = g.query(t, 24, 3) }, func(g grid, when string) {
+		parts, err := g.device(t).BallotPartitions(pol, 3)
+		require.NoError(t, err)
+		require.Subset(t, parts, []uint32{0, 1, 2, 3, 4, 5, 6, 7}, when)
+		require.Empty(t, g.pendingSplits(t), when)
+	})
+}
+
+// The replicator and "apus health" see a pending split whose name another file has taken.
+func TestPendingSplitIsReported(t *testing.T) {
+	w := joinedWorld(t, 2)
+	d := w.device(t)
+	_, err := d.VotePartition(pol, 2, &caspaxos.Request{Op: caspaxos.OpQuery, Power: 3})
+	require.NoError(t, err)
+	require.Equal(t, []string{"2.split", "3.split"}, w.pendingSplits(t))
+	resp, err := d.VoterIndex(pol, &caspaxos.Request{})
+	require.NoError(t, err)
+	require.Equal(t, 3, resp.Index.Len())
+	require.Zero(t, resp.Index.Standing(2), "the device must not look tidy")
+
+	dev := &ring.Device{Device: "d1", Weight: 1}
+	for _, cache := range []*voterindex.Cache{nil, {}} {
+		status, err := health.ReadPackedStatus(w.host, w.cfg.Devices, health.Objects, 0, cache)
+		require.NoError(t, errors.Join(err, status.Unpack()))
+		r := health.Ring{Ring: ring.New([]*ring.Device{dev}, 3, [][]uint16{make([]uint16, 8)}), Disks: map[int]health.DeviceStatus{0: status.Devices["d1"]}}
+		for p := range uint32(8) {
+			require.True(t, r.Membership(dev, p).Joined, "partition %d", p)
+		}
+	}
+}
+
+// joinedWorld returns a device that is the voter of all partitions of a ring.
+func joinedWorld(t *testing.T, power int) *world {
+	w, all := simWorld(t, disk.Config{}, 1), make([]uint32, 1<<power)
+	for i := range all {
+		all[i] = uint32(i)
+	}
+	for _, op := range []caspaxos.Op{caspaxos.OpInit, caspaxos.OpOffer, caspaxos.OpJoin} {
+		_, err := w.device(t).VoteBatch(pol, batchOf(op, power, all...))
+		must(t, err)
+	}
+	return w
+}
+
+// listingCounter counts the listings of ballots directories.
+type listingCounter struct {
+	host.FS
+	listings int
+}
+
+func (c *listingCounter) ReadDir(name string) ([]fs.DirEntry, error) {
+	if strings.Contains(name, "/ballots/objects") {
+		c.listings++
+	}
+	return c.FS.ReadDir(name)
+}
+
+// The work of a request does not depend on the number of partitions. The lowest ones need the names of all others.
+func TestSplitCostIsBounded(t *testing.T) {
+	const power, maxCalls, maxSyncs = 10, 250, 30
+	w := joinedWorld(t, power)
+	must(t, w.mgr.Close())
+	counter := &listingCounter{FS: w.proc}
+	w.start(t, counter, true)
+	d := w.device(t)
+	var worst disk.Stats
+	for p := range uint32(2 << power) {
+		for _, ringPower := range []int{power + 1, power} {
+			o := d.ObjectByHash(pol, p>>(power+1-ringPower), swift.Hash{byte(p >> 3), byte(p << 5)})
+			before := w.disk().Stats()
+			m, _, err := o.Voter(ringPower)
+			require.NoError(t, err)
+			require.True(t, m.Joined && m.Power == power+1, "partition %d: %+v", p, m)
+			after := w.disk().Stats()
+			worst.Calls, worst.Syncs = max(worst.Calls, after.Calls-before.Calls), max(worst.Syncs, after.Syncs-before.Syncs)
+			require.LessOrEqual(t, worst.Calls, int64(maxCalls), "partition %d, power %d", p, ringPower)
+			require.LessOrEqual(t, worst.Syncs, int64(maxSyncs), "partition %d, power %d", p, ringPower)
+		}
+	}
+	t.Logf("at most %d calls and %d syncs", worst.Calls, worst.Syncs)
+	require.Zero(t, counter.listings)
+	require.Empty(t, w.pendingSplits(t))
 }
 
 // Proxies with rings of different powers compete for the same promise and see each other's writes.

@@ -1,6 +1,9 @@
 package diskfile
 
-import "apus/impl/host"
+import (
+	"apus/impl/host"
+	"apus/impl/policy"
+)
 
 // WriteXattrs stores metadata as a Writer does, for a body of size bytes.
 func WriteXattrs(f host.File, m Metadata, size int64) error {
@@ -23,3 +26,8 @@ func (d *Device) FailedWrites() (n int) {
 
 // MakeLogDir creates the directory of the write-ahead log, as the log does.
 func (d *Device) MakeLogDir() error { return (*logDevice)(d).MakeLogDir() }
+
+// RecordUnknownLoss exports recordUnknownLoss for tests.
+func (d *Device) RecordUnknownLoss(p *policy.Policy, partition uint32) error {
+	return d.recordUnknownLoss(p, partition)
+}

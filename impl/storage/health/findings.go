@@ -28,6 +28,7 @@ const (
 	ProxyRingsDiffer  FindingKind = "proxy_rings_differ"
 	ProxyHashDiffers  FindingKind = "proxy_hash_differs"
 	VotersMoving      FindingKind = "voters_moving"
+	VotersGrowing     FindingKind = "voters_growing"
 	VotersIncomplete  FindingKind = "voters_incomplete"
 	DevicesFull       FindingKind = "devices_full"
 	RiskySetting      FindingKind = "risky_setting"
@@ -37,7 +38,7 @@ const (
 // bySeverity lists the kinds of findings, the most serious first.
 var bySeverity = [...]FindingKind{
 	VotersLost, VotersUnreachable, VotersRepairing, VotersMissing, VotersOutdated,
-	ProxyHashDiffers, RingsDiffer, ProxyRingsDiffer, VotersIncomplete, VotersMoving, DevicesFull, RiskySetting, EarlierRelease,
+	ProxyHashDiffers, RingsDiffer, ProxyRingsDiffer, VotersIncomplete, VotersMoving, VotersGrowing, DevicesFull, RiskySetting, EarlierRelease,
 }
 
 // Finding is something other than a replica that keeps clients from being served, or may do so.

@@ -104,3 +104,32 @@ func FuzzProxyHeader(f *testing.F) {
 		require.Equal(t, sent, got[len(got)-1])
 	})
 }
+
+// Whatever state each primary is in, the shortcut for sound partitions hides no finding.
+func TestSoundPartitionsHaveNoFindings(t *testing.T) {
+	voter := func(epoch int64, joined bool, ids ...int) DeviceStatus {
+		config := &caspaxos.Config{Epoch: epoch}
+		for _, id := range ids {
+			config.Members = append(config.Members, caspaxos.Member{ID: id, Incarnation: "i"})
+		}
+		return DeviceStatus{Voters: map[uint32]caspaxos.Membership{0: {Incarnation: "i", Config: config, Joined: joined}}}
+	}
+	states := []DeviceStatus{
+		voter(1, true, 0, 1, 2), voter(2, true, 0, 1, 2), voter(1, false, 0, 1, 2), voter(1, true, 0, 1, 3), voter(1, true, 0, 1),
+		{Unusable: "down"}, {Voters: map[uint32]caspaxos.Membership{}},
+	}
+	sound, n := 0, len(states)
+	for i := range n * n * n {
+		disks := map[int]DeviceStatus{0: states[i%n], 1: states[i/n%n], 2: states[i/n/n]}
+		r := &clusterOf(t, []*ring.Device{{ID: 0}, {ID: 1}, {ID: 2}, {ID: 3}}, disks).Rings[0]
+		if !r.isSound(0) {
+			continue
+		}
+		sound++
+		for _, voting := range []Voting{ConditionalWrites, AllRequests} {
+			require.Empty(t, r.voterFinding(0, voting), i)
+			require.True(t, r.actingVotes(0, voting).HasQuorum(), i)
+		}
+	}
+	require.Equal(t, 2*4, sound, "in either epoch, with all primaries or without one")
+}

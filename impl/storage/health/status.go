@@ -11,6 +11,7 @@ import (
 	"apus/impl/lib/caspaxos"
 	"apus/impl/storage/devices"
 	"apus/impl/storage/ringversion"
+	"apus/impl/storage/voterindex"
 )
 
 // NodeStatus is a node's report on its devices for one ring.
@@ -46,12 +47,25 @@ type DeviceStatus struct {
 	// Space and Voters are nil in earlier releases. Voters holds the memberships by the name of their ballots file.
 	Space  *Space                         `json:"space,omitempty"`
 	Voters map[uint32]caspaxos.Membership `json:"voters,omitzero"`
+	// SplittingVoters holds the memberships of pending splits whose names another file in Voters has taken.
+	SplittingVoters map[uint32]caspaxos.Membership `json:"splitting_voters,omitempty"`
+	// PackedVoters holds further memberships, until NodeStatus.Unpack moves them to Voters.
+	PackedVoters []voterindex.Group `json:"packed_voters,omitempty"`
 	// NewestRing is the newest version of the ring that the device has seen; see package ringversion.
 	NewestRing int64 `json:"newest_ring,omitempty"`
 }
 
 // ReadStatus reads the records that a node's daemons have written to its devices.
 func ReadStatus(h *host.Host, d devices.Config, kind Kind, policy int) (NodeStatus, error) {
+	return ReadPackedStatus(h, d, kind, policy, nil)
+}
+
+// PackedQuery is the query string with which a client accepts DeviceStatus.PackedVoters.
+const PackedQuery = "voters=packed"
+
+// ReadPackedStatus is like ReadStatus, but takes most memberships from a cache, unless that is nil. They may
+// lag behind bit rot, so no repair of voters may depend on them.
+func ReadPackedStatus(h *host.Host, d devices.Config, kind Kind, policy int, voters *voterindex.Cache) (NodeStatus, error) {
 	a, query := NodeStatus{Devices: map[string]DeviceStatus{}}, host.StartStopwatch()
 	entries, err := h.FS.ReadDir(d.Root)
 	if err != nil {
@@ -63,7 +77,7 @@ func ReadStatus(h *host.Host, d devices.Config, kind Kind, policy int) (NodeStat
 		case err != nil:
 			a.Devices[e.Name()] = DeviceStatus{Unusable: err.Error(), Refusal: devices.RefusalOf(err)}
 		default:
-			disk := readDeviceStatus(h, path.Join(d.Root, e.Name()), kind, policy)
+			disk := readDeviceStatus(h, path.Join(d.Root, e.Name()), kind, policy, voters)
 			if kind == Objects {
 				disk.AsyncPendings = readAsyncPendings(h.FS, path.Join(d.Root, e.Name(), indexed("async_pending", policy)), query)
 			}
@@ -78,7 +92,7 @@ func ReadStatus(h *host.Host, d devices.Config, kind Kind, policy int) (NodeStat
 	return a, nil
 }
 
-func readDeviceStatus(h *host.Host, device string, kind Kind, policy int) (d DeviceStatus) {
+func readDeviceStatus(h *host.Host, device string, kind Kind, policy int, voters *voterindex.Cache) (d DeviceStatus) {
 	var err error
 	read := func(task Task) *Record {
 		s, rerr := readRecord(h.FS, recordFile(device, kind, policy, task))
@@ -107,7 +121,7 @@ func readDeviceStatus(h *host.Host, device string, kind Kind, policy int) (d Dev
 	}
 	d.Quarantine = readQuarantine(h.FS, path.Join(device, "quarantined", datadir(kind, policy)), away)
 	if err == nil {
-		d.Voters, err = readVoters(h.FS, path.Join(device, "ballots", datadir(kind, policy)))
+		err = d.readVoters(h.FS, path.Join(device, "ballots", datadir(kind, policy)), voters)
 	}
 	if err == nil {
 		d.NewestRing, err = ringversion.Record{FS: h.FS, Device: device, DataDir: datadir(kind, policy)}.Newest()

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,35 +9,68 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/ring"
+	"apus/impl/storage/voterindex"
 	"apus/impl/swift"
 )
 
-// readVoters returns the memberships in a directory of ballots files. A corrupt file holds none.
-func readVoters(fsys host.FS, dir string) (map[uint32]caspaxos.Membership, error) {
-	out, parser := map[uint32]caspaxos.Membership{}, &caspaxos.Parser{}
-	entries, err := fsys.ReadDir(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+// readVoters sets the memberships from a directory of ballots files. A corrupt file holds none.
+func (d *DeviceStatus) readVoters(fsys host.FS, dir string, cache *voterindex.Cache) (err error) {
+	var partitions []uint32
+	var packed []voterindex.Group
+	if cache != nil {
+		packed, partitions, err = cache.Groups(fsys, dir)
+	} else {
+		partitions, err = voterindex.List(fsys, dir)
 	}
-	for _, e := range entries {
-		n, err := strconv.ParseUint(strings.TrimSuffix(e.Name(), ".split"), 10, 32)
-		if err != nil {
+	if err != nil {
+		return err
+	}
+	voters, splitting, parser := map[uint32]caspaxos.Membership{}, map[uint32]caspaxos.Membership{}, &caspaxos.Parser{}
+	for _, p := range partitions {
+		into := voters
+		for _, suffix := range []string{"", voterindex.SplitSuffix} {
+			text, err := host.ReadFile(fsys, path.Join(dir, strconv.FormatUint(uint64(p), 10)+suffix), maxRecordSize)
+			if errors.Is(err, fs.ErrNotExist) {
+				continue
+			} else if err != nil {
+				return err
+			}
+			if m, err := parser.Parse(text, "-"); err == nil && m.Membership.Incarnation != "" { // the name matches no promise
+				into[p], into = m.Membership, splitting
+			}
+		}
+	}
+	if d.Voters, d.PackedVoters = voters, packed; len(splitting) > 0 {
+		d.SplittingVoters = splitting
+	}
+	return nil
+}
+
+// Unpack moves the packed memberships of each device to its Voters.
+func (a *NodeStatus) Unpack() error {
+	for name, d := range a.Devices {
+		if len(d.PackedVoters) == 0 {
 			continue
 		}
-		text, err := host.ReadFile(fsys, path.Join(dir, e.Name()), maxRecordSize)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, err
+		size := len(d.Voters)
+		for _, g := range d.PackedVoters {
+			size += g.Len()
 		}
-		if m, err := parser.Parse(text, "-"); err == nil && m.Membership.Incarnation != "" { // the name matches no promise
-			out[uint32(n)] = m.Membership
+		all := make(map[uint32]caspaxos.Membership, size)
+		for _, g := range d.PackedVoters {
+			if err := g.Unpack(all); err != nil {
+				return err
+			}
 		}
+		maps.Copy(all, d.Voters)
+		d.Voters, d.PackedVoters = all, nil
+		a.Devices[name] = d
 	}
-	return out, nil
+	return nil
 }
 
 // Membership returns a device's membership in a partition. It may still be that of a lower partition power.
@@ -44,6 +78,9 @@ func (r *Ring) Membership(d *ring.Device, p uint32) caspaxos.Membership {
 	voters, power := r.Disks[d.ID].Voters, r.Ring.PartPower()
 	for up := 0; up <= power && len(voters) > 0; up++ {
 		if m, ok := voters[p>>up]; ok && m.Power == power-up {
+			return m
+		}
+		if m, ok := r.Disks[d.ID].SplittingVoters[p>>up]; ok && m.Power == power-up {
 			return m
 		}
 	}
@@ -81,8 +118,38 @@ func (r *Ring) actingVotes(p uint32, voting Voting) *caspaxos.Votes {
 	return m.Poll()
 }
 
-// Survey calls query, which sets r.Disks. Devices respond at different times, so voters that join meanwhile
-// can look like the survivors of a lost quorum. A partition therefore needs a repair only if a second query agrees.
+// isSound reports whether a majority of a partition's primaries respond, and all those vote in one configuration
+// of the primaries. That is the usual case, in which there is nothing to report. It is much faster than actingVotes.
+func (r *Ring) isSound(p uint32) bool {
+	var config *caspaxos.Config
+	primaries, voters := r.Ring.Primaries(p), 0
+	for _, d := range primaries {
+		if disk, responded := r.Disks[d.ID]; !responded || disk.Unusable != "" {
+			continue
+		}
+		m := r.Membership(d, p)
+		if config = cmp.Or(config, m.Config); !m.Joined || !m.Config.Equal(config) {
+			return false
+		}
+		voters++
+	}
+	if voters < swift.Majority(len(primaries)) || len(config.Members) != len(primaries) {
+		return false
+	}
+	return !slices.ContainsFunc(primaries, func(d *ring.Device) bool { return !config.Has(d.ID) })
+}
+
+// unsound yields the partitions whose voters need a closer look.
+func (r *Ring) unsound(yield func(uint32) bool) {
+	for p := range uint32(r.Ring.Partitions()) {
+		if !r.isSound(p) && !yield(p) {
+			return
+		}
+	}
+}
+
+// Survey calls query, which sets r.Disks, and removes false alarms from the result. Devices respond at different times, so voters
+// that join meanwhile can look like the survivors of a lost quorum. A partition therefore needs a repair only if a second query agrees.
 func (r *Ring) Survey(query func()) {
 	query()
 	first := r.stuckPartitions()
@@ -91,11 +158,15 @@ func (r *Ring) Survey(query func()) {
 		r.unconfirmed = r.stuckPartitions()
 		maps.DeleteFunc(r.unconfirmed, func(p uint32, _ bool) bool { return first[p] })
 	}
+	r.ignoreNewLinks()
 }
 
 func (r *Ring) stuckPartitions() map[uint32]bool {
 	stuck := map[uint32]bool{}
-	for p := range uint32(r.Ring.Partitions()) {
+	if !slices.ContainsFunc(r.Ring.Devices(), func(d *ring.Device) bool { return len(r.Disks[d.ID].Voters) > 0 }) {
+		return stuck
+	}
+	for p := range r.unsound {
 		for _, voting := range []Voting{ConditionalWrites, AllRequests} {
 			if v := r.actingVotes(p, voting); v != nil && v.Condition() == caspaxos.NeedsRepair {
 				stuck[p] = true
@@ -128,7 +199,7 @@ func (c *Cluster) Voting(r *Ring) Voting {
 
 // WithoutQuorum counts the partitions that need voters or have some, and in which no quorum responds.
 func (r *Ring) WithoutQuorum(voting Voting) (n int) {
-	for p := range uint32(r.Ring.Partitions()) {
+	for p := range r.unsound {
 		v := r.actingVotes(p, voting)
 		if v != nil && !v.HasQuorum() && (voting == AllRequests || v.Latest() != nil) {
 			n++
@@ -177,7 +248,7 @@ func (r *Ring) VoterFindings(voting Voting) (out []Finding) {
 		return nil
 	}
 	partitions := map[FindingKind][]uint32{}
-	for p := range uint32(r.Ring.Partitions()) {
+	for p := range r.unsound {
 		if kind := r.voterFinding(p, voting); kind != "" {
 			partitions[kind] = append(partitions[kind], p)
 		}
@@ -198,6 +269,7 @@ func (r *Ring) VoterFindings(voting Voting) (out []Finding) {
 		{Kind: VotersOutdated, Text: "the voters of %s cannot follow the ring, as after a change of the replica count, and conditional writes get 503", Remedy: repair},
 		{Kind: VotersIncomplete, Text: "some primaries do not vote yet in %s, where one more failure gives " + requests + " 503",
 			Remedy: wait + " Until then, replace no disk and change no ring."},
+		{Kind: VotersGrowing, Text: "one primary is still the only voter in %s, and copies its data to the others", Remedy: wait},
 		{Kind: VotersMoving, Text: "replicas of %s are moving, and their former primaries vote until they have arrived",
 			Remedy: wait + " Until then, remove no working device from the ring."},
 	} {
@@ -225,7 +297,9 @@ func (r *Ring) voterFinding(p uint32, voting Voting) FindingKind {
 		return VotersLost
 	case c == caspaxos.Moving:
 		return VotersMoving
-	case c == caspaxos.Complete, voting != AllRequests && v.Condition() == caspaxos.Unused:
+	case c == caspaxos.Growing && len(v.IDs) >= caspaxos.MinGroup:
+		return VotersGrowing
+	case c == caspaxos.Complete, c == caspaxos.Growing, voting != AllRequests && v.Condition() == caspaxos.Unused:
 		return ""
 	case c == caspaxos.Unreachable:
 		return VotersUnreachable

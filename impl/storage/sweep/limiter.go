@@ -13,11 +13,19 @@ type Limiter struct {
 	perSecond float64
 	watch     host.Stopwatch
 	due       time.Duration // when the next item may proceed
+	minSleep  time.Duration
 }
 
 // NewLimiter returns a Limiter. A rate of 0 means no limit.
 func NewLimiter(perSecond float64) *Limiter {
 	return &Limiter{perSecond: perSecond, watch: host.StartStopwatch()}
+}
+
+// NewCoarseLimiter is like NewLimiter, for items that cost less than a wakeup. It lets them run up to 50 ms ahead.
+func NewCoarseLimiter(perSecond float64) *Limiter {
+	p := NewLimiter(perSecond)
+	p.minSleep = 50 * time.Millisecond
+	return p
 }
 
 // maxBurst is the amount of idle time that can be made up for by a burst.
@@ -31,5 +39,8 @@ func (p *Limiter) Wait(ctx context.Context, n int) error {
 	}
 	now := p.watch.Elapsed()
 	p.due = max(p.due, now-maxBurst) + time.Duration(float64(n)/p.perSecond*float64(time.Second))
+	if ahead := p.due - now; ahead > 0 && ahead < p.minSleep {
+		return ctx.Err()
+	}
 	return host.Sleep(ctx, p.due-now)
 }

@@ -39,3 +39,20 @@ func TestLimiter(t *testing.T) {
 		}
 	})
 }
+
+func TestCoarseLimiter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start, p, sleeps := time.Now(), sweep.NewCoarseLimiter(200), 0
+		for range 200 {
+			before := time.Now()
+			if err := p.Wait(t.Context(), 1); err != nil {
+				t.Fatal(err)
+			} else if time.Since(before) > 0 {
+				sleeps++
+			}
+		}
+		if took := time.Since(start); took != time.Second || sleeps != 20 {
+			t.Errorf("200 items at 200 per second took %v and %d sleeps", took, sleeps)
+		}
+	})
+}
