@@ -28,7 +28,7 @@ type Handover struct {
 }
 
 // Adopt returns the first document of a cluster that was set up by hand or released. No machine has joined it yet, and
-// its spec asks for exactly the rings that it has.
+// its spec asks for the rings that it has.
 func Adopt(h Handover, now time.Time) (_ *Document, err error) {
 	d := &Document{Spec: Spec{CA: h.CA, Files: map[string]string{}, WeightPerGiB: 1, StepInterval: DefaultStepInterval}, Builders: map[string]Builder{}}
 	d.Epoch = h.Epoch
@@ -56,6 +56,11 @@ func Adopt(h Handover, now time.Time) (_ *Document, err error) {
 			return nil, err
 		}
 		d.Builders[name] = Builder{File: file}
+	}
+	for i, r := range d.Rings {
+		if d.IsStrong(r) && isGrowing(builders[r.Name]) { // no replica may move before it has the third
+			d.Rings[i].Replicas++
+		}
 	}
 	complete := d.adoptMembers(h.Members)
 	sw, err := d.Swift()
@@ -107,12 +112,10 @@ func (s *Spec) adoptRing(name string, b *builder.Builder) error {
 	switch {
 	case b.DevsChanged() || !b.EverRebalanced():
 		return fmt.Errorf("it has changes that are not in its ring; rebalance it and distribute the ring first")
-	case b.NextPartPower() != 0:
-		return fmt.Errorf("its partition power is being increased; finish that first")
 	case b.Replicas() != float64(int(b.Replicas())):
 		return fmt.Errorf("it has %g replicas; change that to a whole number first", b.Replicas())
 	}
-	s.Rings = append(s.Rings, Ring{Name: name, PartPower: b.PartPower(), Replicas: int(b.Replicas())})
+	s.Rings = append(s.Rings, Ring{Name: name, PartPower: max(b.PartPower(), b.NextPartPower()), Replicas: int(b.Replicas())})
 	for _, dev := range b.Devices() {
 		i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.IP == dev.IP })
 		if i < 0 {

@@ -56,16 +56,16 @@ func TestJoin(t *testing.T) {
 		"renamed, with its data":          {func(a *Applicant) { a.Node.Name, a.Node.IP, a.Volumes[0].HasData = "new", "10.0.0.1", true }, ""},
 		"renamed, without its data":       {func(a *Applicant) { a.Node.IP = "10.0.0.1" }, "add --name s1"},
 		"renamed to a name that is taken": {func(a *Applicant) { a.Node.Name, a.Node.IP, a.Volumes[0].HasData = "s2", "10.0.0.1", true }, "called s2, at 10.0.0.2"},
-		"at a new address":                {func(a *Applicant) { a.Node.Name, a.Volumes[0].HasData = "s1", true }, "give it its old address"},
+		"at a new address":                {func(a *Applicant) { a.Node.Name, a.Volumes[0].HasData = "s1", true }, ""},
 		"reinstalled with a foreign disk": {func(a *Applicant) {
 			a.Node.Name, a.Node.IP, a.Volumes[0] = "s1", "10.0.0.1", Volume{Path: "/srv/node/c", HasData: true}
 		}, "holds data"},
 	} {
-		s, a := threeMachines(t), applicant(4, "/srv/node/a", "/srv/node/b")
+		s, a := &Document{Format: Format, Spec: *threeMachines(t)}, applicant(4, "/srv/node/a", "/srv/node/b")
 		c.edit(&a)
 		err := s.Join(a)
 		if err == nil {
-			err = s.Validate()
+			err = s.Spec.Validate()
 		}
 		if c.want != "" {
 			assert.ErrorContains(t, err, c.want, name)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/lib/caspaxos"
 	"apus/impl/swift/daemons"
 )
 
@@ -31,15 +32,12 @@ func NewSpec(partPower, replicas int, adminKey string, now time.Time) (Spec, err
 		s.Files[server+"-server.conf"] = defaultServer(server)
 		s.Rings = append(s.Rings, Ring{Name: server, PartPower: partPower, Replicas: replicas})
 	}
-	if replicas >= minStrongReplicas {
-		s.Files[SwiftConf] += "consistency = strong\n"
+	if replicas >= caspaxos.MinGroup {
+		s.SetStrong()
 	}
 	s.SetMetricsPort(DefaultMetricsPort)
 	return s, err
 }
-
-// minStrongReplicas is the least number of replicas with which a strong policy can span several disks.
-const minStrongReplicas = 3
 
 const swiftConf = `[swift-hash]
 swift_hash_path_suffix = %s

@@ -103,6 +103,8 @@ type Disk struct {
 	Out bool `json:"out,omitempty"`
 	// Left is when it has left a ring for that reason, until it is in all again. Its data gets older meanwhile.
 	Left time.Time `json:"left,omitzero"`
+	// Missed names the rings whose partition power has been increased in that time. It returns to them once it has caught up.
+	Missed []string `json:"missed,omitempty"`
 }
 
 // State says what is to become of a disk or a node.
@@ -140,6 +142,8 @@ type Builder struct {
 	Hash string `json:"hash,omitempty"`
 	// Converging means that the last step has changed the ring, so that its data may be moving and another step may improve it.
 	Converging bool `json:"converging"`
+	// Relink means that every machine has this ring of a partition power increase, so that the relinkers may run. It needs format 2.
+	Relink bool `json:"relink,omitempty"`
 }
 
 // Sum returns the hash by which the builder file is stored.
@@ -270,7 +274,7 @@ func (s *Spec) Clone() Spec {
 	for i := range c.Nodes {
 		c.Nodes[i].Disks = slices.Clone(c.Nodes[i].Disks)
 		for j, d := range c.Nodes[i].Disks {
-			c.Nodes[i].Disks[j].Weights = maps.Clone(d.Weights)
+			c.Nodes[i].Disks[j].Weights, c.Nodes[i].Disks[j].Missed = maps.Clone(d.Weights), slices.Clone(d.Missed)
 		}
 	}
 	return c

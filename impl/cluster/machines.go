@@ -44,14 +44,10 @@ func (s *Spec) Join(a Applicant) error {
 
 func (s *Spec) place(a Applicant) error {
 	n := a.Node
-	if i := slices.IndexFunc(s.Nodes, func(o Node) bool { return o.IP == n.IP }); i >= 0 {
-		return s.rejoin(&s.Nodes[i], a)
-	}
-	if namesake := s.nodeNamed(n.Name); namesake != nil && a.hasDataOf(namesake) {
-		return fmt.Errorf("%s is at %s, and cannot keep its data at %s; give it its old address again, or run \"apus cluster remove --failed %s\", "+
-			"wait until it has left, and join with empty disks", n.Name, namesake.IP, n.IP, n.Name)
-	} else if namesake != nil {
-		return errNameTaken(namesake)
+	if known := s.nodeAt(n.IP); known != nil {
+		return s.rejoin(known, a)
+	} else if namesake := s.nodeNamed(n.Name); namesake != nil {
+		return fmt.Errorf("%w, or name the disks with its data if this is that machine", errNameTaken(namesake))
 	}
 	if n.State, n.Disks = Active, nil; n.Region < 0 {
 		n.Region = 1
@@ -71,6 +67,17 @@ func (s *Spec) nodeNamed(name string) *Node {
 		return &s.Nodes[i]
 	}
 	return nil
+}
+
+func (s *Spec) nodeAt(ip string) *Node {
+	if i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.IP == ip }); i >= 0 {
+		return &s.Nodes[i]
+	}
+	return nil
+}
+
+func errFailed(n *Node) error {
+	return fmt.Errorf("%s at %s has been marked as failed; wait until \"apus cluster status\" no longer lists it, and empty its disks", n.Name, n.IP)
 }
 
 func errNameTaken(by *Node) error {
@@ -94,7 +101,7 @@ func (s *Spec) rejoin(n *Node, a Applicant) error {
 	adopted, namesake := n.ID == 0 && n.OwnConfig, s.nodeNamed(a.Node.Name)
 	switch {
 	case n.State == Failed:
-		return fmt.Errorf("%s at %s has been marked as failed; wait until \"apus cluster status\" no longer lists it, and empty its disks", n.Name, n.IP)
+		return errFailed(n)
 	case namesake != nil && namesake != n:
 		return errNameTaken(namesake)
 	case !adopted && namesake == nil && !a.hasDataOf(n):
@@ -125,7 +132,7 @@ func (s *Spec) rejoin(n *Node, a Applicant) error {
 	return s.AddDisks(n, added)
 }
 
-// AddDisks gives a machine new disks, which all rings use.
+// AddDisks gives a machine new disks, which all rings use that can.
 func (s *Spec) AddDisks(n *Node, volumes []Volume) error {
 	for i, v := range volumes {
 		dir, name := path.Split(v.Path)
@@ -141,11 +148,13 @@ func (s *Spec) AddDisks(n *Node, volumes []Volume) error {
 			return fmt.Errorf("%s:%s is already in the cluster; after swapping the disk, run \"apus cluster replace %s:%s\"", n.Name, name, n.Name, name)
 		case v.HasData:
 			return fmt.Errorf("%s on %s holds data, which could bring deleted objects back; use an empty disk, or \"apus cluster adopt\" for its cluster. "+
-				"A machine that is still in this cluster keeps its data if it joins with its old address and paths", v.Path, n.Name)
+				"A machine that is still in this cluster keeps its data if it joins with its old paths, and its old --name or --address", v.Path, n.Name)
 		}
 		d := Disk{Name: name, Size: v.Size, State: Active, Weights: map[string]float64{}}
 		for _, r := range s.Rings {
-			d.Weights[r.Name] = s.weightOf(v.Size)
+			if s.takesDisk(r) {
+				d.Weights[r.Name] = s.weightOf(v.Size)
+			}
 		}
 		n.Disks = append(n.Disks, d)
 	}

@@ -13,11 +13,13 @@ import (
 func (d *Document) Pending() (commands []string, err error) {
 	type place struct{ ip, disk string }
 	inRings := map[place]map[string]ring.Device{}
+	var additions, others []string // a removal may need the room
 	for _, name := range slices.Sorted(maps.Keys(d.Builders)) {
 		r, err := d.Builders[name].Ring()
 		if err != nil {
 			return nil, fmt.Errorf("the %s ring: %w", name, err)
 		}
+		others = append(others, d.pendingReplicas(name, r)...)
 		for _, dev := range r.Devices() {
 			at := place{dev.IP, dev.Device}
 			if inRings[at] == nil {
@@ -26,7 +28,6 @@ func (d *Document) Pending() (commands []string, err error) {
 			inRings[at][name] = *dev
 		}
 	}
-	var additions, others []string // a removal may need the room
 	for _, n := range d.Nodes {
 		if n.Key == "" { // the members file lacks it, so an adoption knows only its address
 			n.Name = n.IP
@@ -44,12 +45,13 @@ func (d *Document) Pending() (commands []string, err error) {
 			others = append(others, fmt.Sprintf("set swift %s%d deprecated=", policySection, index))
 		}
 	}
-	for _, c := range append(additions, others...) {
+	increases, err := d.pendingIncreases()
+	for _, c := range slices.Concat(additions, others, increases) {
 		if c = "apus cluster " + c; !slices.Contains(commands, c) {
 			commands = append(commands, c)
 		}
 	}
-	return commands, nil
+	return commands, err
 }
 
 // pendingOfDisk returns the arguments of the commands that make a disk's devices, by the names of their rings, match the spec.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"apus/impl/config"
+	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/usertext"
 	"apus/impl/storage/health"
 )
@@ -33,8 +34,10 @@ func (s *Spec) AddPolicy(p Policy) error {
 	} else if len(p.Name) > maxName || !policyPattern.MatchString(p.Name) {
 		return fmt.Errorf("the policy name %q is not valid%s; use up to 253 letters, digits and dashes", p.Name, usertext.Because(p.Name, `[[:alnum:]-]`))
 	}
-	if p.Data == 0 && p.Replicas < minStrongReplicas && !p.Eventual {
-		return fmt.Errorf("a strong policy needs at least %d replicas; add --eventual for %d", minStrongReplicas, p.Replicas)
+	if slices.ContainsFunc(s.Rings, s.HasSingleDisk) {
+		return fmt.Errorf("the cluster has one replica on one disk; add disks and run %q first", RaiseCommand)
+	} else if p.Data == 0 && p.Replicas < caspaxos.MinGroup && !p.Eventual {
+		return fmt.Errorf("a strong policy needs at least %d replicas; add --eventual for %d", caspaxos.MinGroup, p.Replicas)
 	}
 	index := 0
 	for _, other := range sw.Policies.All() {

@@ -18,7 +18,7 @@
 //	GET  /builder         the builder file with the query's "hash"
 //	POST /disks           inspects the disks at a list of paths
 //	POST /check           fails unless the node's servers could start with a cluster.Spec
-//	POST /raft            a message of package consensus, with the query's "floor"
+//	POST /raft            a message of package consensus, with the query's "floor", "from" a member "at" an address
 //
 // [JoinPort] accepts anyone:
 //
@@ -43,6 +43,7 @@ import (
 	"apus/impl/cluster/consensus"
 	"apus/impl/host"
 	"apus/impl/lib/panics"
+	"apus/impl/object/relinker"
 	"apus/impl/storage/health"
 )
 
@@ -79,6 +80,8 @@ type Agent struct {
 	consoleSecret string
 	// probes keeps a disk that hangs from blocking more than one goroutine.
 	probes singleflight.Group
+	// findings holds a finding by the directory of each disk.
+	findings sync.Map
 	// committed is the last value of the consensus, or nil if this release cannot read it. Only its goroutine uses it.
 	committed *cluster.Document
 
@@ -89,6 +92,7 @@ type Agent struct {
 		// installed is the last document whose files are in place, and ringsAge runs since its rings are.
 		installed *cluster.Document
 		ringsAge  host.Stopwatch
+		orders    []relinker.Order // of that document
 		// failure says why a newer one is not.
 		failure error
 		// abstains says why the agent takes no part in the consensus, and standing why the others refuse it.
@@ -311,7 +315,7 @@ func (a *Agent) install(in *installer) *cluster.Document {
 	if before := a.mu.installed; before == nil || before.Version != doc.Version {
 		a.host.Log.Info("installed the cluster's files", "version", doc.Version, "by", doc.History[0].By, "change", doc.History[0].What)
 	}
-	a.mu.installed = doc
+	a.mu.installed, a.mu.orders = doc, in.orders
 	return doc
 }
 

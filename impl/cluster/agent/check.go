@@ -52,6 +52,13 @@ func (a *Agent) serveCheck(ctx context.Context, body []byte) error {
 			return err
 		}
 	}
+	for _, port := range next.MetricsPorts(n) {
+		if !slices.Contains(a.document().MetricsPorts(n), port) {
+			if err := a.checkListener(ctx, cluster.Listener{Server: "metrics endpoint", IP: n.IP, Port: port}, false); err != nil {
+				return err
+			}
+		}
+	}
 	return nil
 }
 

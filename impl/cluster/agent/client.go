@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -134,7 +135,7 @@ func exchange(ctx context.Context, client *backend.Client, r *backend.Request, b
 }
 
 func (c *Client) request(ctx context.Context, n *cluster.Node, method, path string, body []byte) ([]byte, error) {
-	r := &backend.Request{Method: method, Addr: address(n.IP, Port), Header: http.Header{lineageHeader: {c.newest().Stamp()}}}
+	r := &backend.Request{Method: method, Addr: address(c.ipOf(n), Port), Header: http.Header{lineageHeader: {c.newest().Stamp()}}}
 	if r.Path, r.RawQuery, _ = strings.Cut(path, "?"); method == http.MethodPut || r.RawQuery == fmt.Sprint("want=", Final) {
 		r.NodeTimeout = swapTimeout + requestTimeout
 	}
@@ -142,7 +143,7 @@ func (c *Client) request(ctx context.Context, n *cluster.Node, method, path stri
 }
 
 func (c *Client) sendRaft(ctx context.Context, n *cluster.Node, m consensus.Message) error {
-	_, err := c.request(ctx, n, http.MethodPost, fmt.Sprint("/raft?floor=", m.Floor), m.Raft)
+	_, err := c.request(ctx, n, http.MethodPost, fmt.Sprint("/raft?floor=", m.Floor, "&from=", c.self.ID, "&at=", url.QueryEscape(c.self.IP)), m.Raft)
 	return err
 }
 
@@ -345,7 +346,11 @@ func (c *Client) update(ctx context.Context, edit func(next *cluster.Document) (
 		if err := next.Validate(); err != nil {
 			return nil, err
 		}
-		switch _, err = c.request(ctx, r.Via, http.MethodPut, fmt.Sprint("/document?fence=", r.fence), next.Encode()); {
+		encode := next.Encode
+		if next.RingsVersion == next.Version { // the agent lacks the new builder files
+			encode = next.EncodeWhole
+		}
+		switch _, err = c.request(ctx, r.Via, http.MethodPut, fmt.Sprint("/document?fence=", r.fence), encode()); {
 		case errors.As(err, new(unreachable)):
 			return nil, ErrInDoubt
 		case !errors.Is(err, ErrConflict):

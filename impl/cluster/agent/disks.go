@@ -18,6 +18,7 @@ import (
 	"apus/impl/cluster/reconcile"
 	"apus/impl/host"
 	"apus/impl/lib/usertext"
+	"apus/impl/object/relinker"
 	"apus/impl/storage/label"
 )
 
@@ -66,7 +67,7 @@ func checkAttributes(fsys host.FS, dir string) error {
 const diskTimeout = 2 * time.Second
 
 // measureDisks returns the reports on the disks of a node that have not been marked as failed.
-func (a *Agent) measureDisks(ctx context.Context, s *cluster.Spec, n *cluster.Node) map[string]reconcile.DiskReport {
+func (a *Agent) measureDisks(ctx context.Context, s *cluster.Spec, n *cluster.Node, orders []relinker.Order) map[string]reconcile.DiskReport {
 	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
 	defer cancel()
 	disks := slices.DeleteFunc(slices.Clone(n.Disks), func(d cluster.Disk) bool { return d.State == cluster.Failed })
@@ -74,12 +75,20 @@ func (a *Agent) measureDisks(ctx context.Context, s *cluster.Spec, n *cluster.No
 	for i, d := range disks {
 		dir := path.Join(n.Root, d.Name)
 		reports[d.Name] = reconcile.DiskReport{Problem: dir + " does not respond"}
-		results[i] = a.probes.DoChan(fmt.Sprint(dir, d.Out, d.Left), func() (any, error) {
+		results[i] = a.probes.DoChan(fmt.Sprint(dir, d.Out, d.Left, orders), func() (any, error) {
 			r := measure(a.host.FS, dir, n.Directories)
-			if r.Problem == "" && (d.Out || !d.Left.IsZero()) {
+			if r.Problem != "" {
+				return r, nil
+			}
+			if err := a.faultOf(s, dir, d.Out); err != nil {
+				r.Problem, r.Broken = err.Error(), true
+			} else if d.Out || !d.Left.IsZero() {
 				if err := checkReturn(a.host, dir, d.Left, s.MaxTimeOut()); err != nil {
 					r.Problem = err.Error()
 				}
+			}
+			if r.Problem == "" {
+				r.Relinked = relinkProgress(a.host.FS, orders, d.Name, dir)
 			}
 			return r, nil
 		})

@@ -66,7 +66,7 @@ func (a *Agent) askProgress(ctx context.Context, before map[uint64]progress) map
 }
 
 func (a *Agent) otherMembers() []cluster.Node {
-	return slices.DeleteFunc(slices.Clone(a.peers.newest().Nodes), func(n cluster.Node) bool { return n.ID == 0 || n.IP == a.self.IP })
+	return slices.DeleteFunc(slices.Clone(a.peers.newest().Nodes), func(n cluster.Node) bool { return n.ID == 0 || a.peers.ipOf(&n) == a.self.IP })
 }
 
 // progress returns what a node has committed. had is the document that it has sent before, or nil.

@@ -14,6 +14,7 @@ import (
 	"apus/impl/client/tlsconfig"
 	"apus/impl/cluster"
 	"apus/impl/host"
+	"apus/impl/object/relinker"
 )
 
 // installer makes the files of a node those of a document. It replaces only files that differ, so it can be repeated.
@@ -26,6 +27,8 @@ type installer struct {
 	// rings holds the ring files of the document with ringsVersion, by name.
 	rings        map[string][]byte
 	ringsVersion uint64
+	// orders holds the relinker's orders in the last document.
+	orders []relinker.Order
 	// synced is false while an attempt that failed, or an earlier process, may have left a file that is not durable.
 	synced bool
 }
@@ -76,7 +79,7 @@ func (in *installer) write(doc *cluster.Document) error {
 	if err := in.installRings(doc); err != nil {
 		return err
 	}
-	if err := in.installConfig(doc, n); err != nil {
+	if err := errors.Join(in.installOrders(doc, n), in.installConfig(doc, n)); err != nil {
 		return err
 	}
 	if err := in.dir.removeUnusedCertificate(fsys, doc); err != nil || !doc.Released {

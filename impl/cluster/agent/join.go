@@ -62,6 +62,8 @@ type Offer struct {
 	// CertFile and KeyFile are the proxies' files for HTTPS, if the machine must have them because the agents do not distribute them.
 	CertFile string `json:"cert_file,omitempty"`
 	KeyFile  string `json:"key_file,omitempty"`
+	// MovesFrom is the address that the cluster has for the machine, if that brings its data to a new one.
+	MovesFrom string `json:"moves_from,omitempty"`
 	// Document is set once the machine has joined.
 	Document json.RawMessage `json:"document,omitempty"`
 }
@@ -187,6 +189,12 @@ func (a *Agent) admit(ctx context.Context, app *Application) (*Offer, error) {
 	next, offer := doc.Successor(), &Offer{Revision: doc.Revision, Fence: s.fence, Ports: doc.Ports()}
 	if doc.Certificate == "" {
 		offer.CertFile, offer.KeyFile = doc.CertificateFiles()
+	}
+	if n := doc.Moved(app.Applicant); n != nil {
+		if _, responds := statuses[n.Name]; responds {
+			return nil, fmt.Errorf("%s is running at %s, so this is another machine; choose another name with --name, and use empty disks", n.Name, n.IP)
+		}
+		offer.MovesFrom = n.IP
 	}
 	err := next.Join(app.Applicant)
 	if err == nil {

@@ -55,7 +55,7 @@ func address(ip string, port int) string { return net.JoinHostPort(ip, strconv.I
 func (a *Agent) serve(ctx context.Context, port int, handler web.HandlerFunc, cfg web.ServerConfig) error {
 	ln, err := a.host.Net.Listen(address(a.self.IP, port))
 	if err != nil {
-		return err
+		return explainListen(a.self.IP, err)
 	}
 	cfg.Clock, cfg.Log, cfg.DrainTimeout, cfg.NewConnGrace = a.host.Clock, a.host.Log, time.Second, 100*time.Millisecond
 	err = web.NewServer(web.HandlerFunc(func(request context.Context, req *web.Request) *web.Response {
@@ -124,6 +124,7 @@ func (a *Agent) route(ctx context.Context, req *web.Request) *web.Response {
 	case "POST /check":
 		return respond(nil, a.serveCheck(ctx, body))
 	case "POST /raft":
+		a.peers.locate(ctx, number("from"), req.Query().Get("at"))
 		return respond(nil, a.consensus.Receive(ctx, consensus.Message{Raft: body, Floor: number("floor")}))
 	}
 	return web.NewResponse(http.StatusNotFound)
@@ -216,12 +217,13 @@ func (a *Agent) status(ctx context.Context) Status {
 	a.mu.Lock()
 	doc, installed, problem := a.mu.doc, a.mu.installed, cmp.Or(a.mu.abstains, a.mu.standing, errors.Join(a.mu.unreadable, a.mu.failure))
 	s.Abstains = a.mu.abstains != nil
+	orders := a.mu.orders
 	if s.Waiting, s.Repair = a.mu.waiting, a.mu.repair; installed != nil {
 		s.Version, s.RingsAge = installed.Version, a.mu.ringsAge.Elapsed()
 	}
 	a.mu.Unlock()
 	if n := doc.Member(a.self.ID); n != nil {
-		s.Disks = a.measureDisks(ctx, &doc.Spec, n)
+		s.Disks = a.measureDisks(ctx, &doc.Spec, n, orders)
 		if problem == nil && installed != nil && installed.Built() {
 			problem = a.checkServers(ctx, installed, n)
 			s.Reloading, s.Stopped = errors.Is(problem, errReloading), errors.Is(problem, errStopped)

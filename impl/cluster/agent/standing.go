@@ -38,11 +38,11 @@ func (c *Client) Standing(ctx context.Context) error {
 
 // Explain is like Standing, with the results of Statuses.
 func (c *Client) Explain(ctx context.Context, doc *cluster.Document, statuses map[string]Status, failures map[string]error) error {
-	isAlone := !slices.ContainsFunc(doc.Nodes, func(n cluster.Node) bool { return statuses[n.Name].ID != 0 && n.IP != c.self.IP })
+	isAlone := !slices.ContainsFunc(doc.Nodes, func(n cluster.Node) bool { return statuses[n.Name].ID != 0 && c.ipOf(&n) != c.self.IP })
 	standings := make([]cluster.Standing, len(doc.Nodes))
 	var wg panics.WaitGroup
 	for i, n := range doc.Nodes {
-		if failed := failures[n.Name]; isRejection(failed) && n.IP != c.self.IP {
+		if failed := failures[n.Name]; isRejection(failed) && c.ipOf(&n) != c.self.IP {
 			wg.Go(func() { standings[i] = c.askStanding(ctx, doc, n.IP, failed, isAlone) })
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"apus/impl/cluster/consensus"
 	"apus/impl/config"
 	"apus/impl/host"
+	"apus/impl/object/relinker"
 )
 
 // Dir is the directory of a node's configuration files. The agent keeps its state below it.
@@ -57,7 +58,7 @@ func ServersAccess() map[string]Access {
 	return map[string]Access{
 		identityFile: Readable, wantedFile: Readable, consoleFile: Readable, releasedFile: Readable, versionFile: Readable,
 		caFile: Readable, certFile: Readable, membersFile: Readable, cluster.CertificateFile: Readable,
-		loadedFile: Writable, serversFile: Writable,
+		loadedFile: Writable, serversFile: Writable, relinker.OrdersFile: Readable,
 	}
 }
 
@@ -286,7 +287,7 @@ func (d Dir) Reset(fsys host.FS, keepFiles bool) error {
 	if generated {
 		own = append(own, cluster.SwiftConf)
 	}
-	for _, name := range append(own, identityFile, StateDir, versionFile) {
+	for _, name := range append(own, relinker.OrdersFile, identityFile, StateDir, versionFile) {
 		if err == nil {
 			err = fsys.RemoveAll(d.file(name))
 		}

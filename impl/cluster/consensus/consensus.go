@@ -81,6 +81,8 @@ type Node struct {
 	dispute dispute
 	// awaitsCampaign keeps a node that has started as the only voter from electing itself; see AllowCampaign.
 	awaitsCampaign bool
+	// silence counts the ticks since the last message of the leader.
+	silence int
 	// failure ends Run.
 	failure error
 }
@@ -153,6 +155,7 @@ func (n *Node) Run(ctx context.Context) error {
 				n.raft.Tick()
 			}
 			n.dispute.ticksLeft = max(n.dispute.ticksLeft-1, 0)
+			n.forgetSilentLeader()
 			n.raiseFloors()
 			n.adjustMembers()
 		case do := <-n.work:
@@ -162,6 +165,13 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 	}
 	return n.failure
+}
+
+// forgetSilentLeader keeps Status.Leader true on a learner. A voter forgets its leader when it campaigns, which a learner never does.
+func (n *Node) forgetSilentLeader() {
+	if n.silence++; n.silence > 2*electionTicks && !slices.Contains(n.conf.GetVoters(), n.cfg.ID) {
+		_ = n.raft.ForgetLeader() // it fails only for a message from another node
+	}
 }
 
 func (n *Node) isSoleVoter() bool { return slices.Equal(n.conf.GetVoters(), []uint64{n.cfg.ID}) }

@@ -154,5 +154,11 @@ func (n *Node) Receive(ctx context.Context, message Message) error {
 	if err := n.cfg.Admit(ctx, m.GetFrom(), dataIn(&m)); err != nil {
 		return err
 	}
-	return n.do(ctx, func() error { return n.step(&m, message.Floor) })
+	return n.do(ctx, func() error {
+		err := n.step(&m, message.Floor)
+		if m.GetFrom() == n.raft.BasicStatus().Lead {
+			n.silence = 0
+		}
+		return err
+	})
 }

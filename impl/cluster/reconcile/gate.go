@@ -32,20 +32,22 @@ func (r *ringState) failed() func(*ring.Device) bool {
 
 // check returns a Wait unless the last step of some rings is complete.
 func (g gate) check(rings []*ringState) error {
-	if g.spec.Forced {
-		return nil
-	}
 	for _, r := range rings {
 		status, failed := g.ring(r.Name), r.failed()
 		var err error
-		if slices.ContainsFunc(status.Ring.Devices(), failed) {
-			err = cmp.Or(checkRemoval(g.spec, g.status, status), survivorsSettled(*status, failed, g.since))
+		if g.spec.Forced {
+			err = g.awaitGroup(r)
+		} else if slices.ContainsFunc(status.Ring.Devices(), failed) {
+			err = cmp.Or(checkRemoval(g.spec, g.reports, g.status, *status), survivorsSettled(*status, failed, g.since))
 		} else {
 			err = Settled(*status, g.status.Voting(status), g.since)
 		}
 		if err != nil {
 			return err
 		}
+	}
+	if g.spec.Forced {
+		return nil
 	}
 	// The agents vouch for their own machines. These findings are about proxies that have none.
 	return firstFailure(slices.DeleteFunc(g.status.Findings(), func(f health.Finding) bool { return f.Kind != health.ProxyRingsDiffer }))

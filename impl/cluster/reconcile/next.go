@@ -32,6 +32,10 @@ type DiskReport struct {
 	Size    uint64 `json:"size"`
 	Used    uint64 `json:"used"`
 	Problem string `json:"problem,omitempty"`
+	// Broken means that the disk with the Problem is mounted, so that its servers may still read it.
+	Broken bool `json:"broken,omitempty"`
+	// Relinked has the rings for which the document of the Report orders the relinker, by name.
+	Relinked map[string]RelinkProgress `json:"relinked,omitempty"`
 }
 
 // Observation is what the reconciler knows of the cluster.
@@ -54,12 +58,14 @@ type ringState struct {
 	targets []Target
 	// pending means that it needs another step, or has to settle after its last.
 	pending bool
+	// converging is that of its cluster.Builder, and strong reports that strongly consistent requests depend on its voters.
+	converging, strong bool
 }
 
 func openRings(d *cluster.Document, now time.Time) ([]*ringState, error) {
 	var all []*ringState
 	for _, r := range d.Rings {
-		s, stored := &ringState{Ring: r, targets: targets(&d.Spec, r)}, d.Builders[r.Name]
+		s, stored := &ringState{Ring: r, strong: d.IsStrong(r), targets: targets(&d.Spec, r)}, d.Builders[r.Name]
 		var err error
 		if stored.File == nil {
 			s.builder, err = newBuilder(r, now)
@@ -69,7 +75,7 @@ func openRings(d *cluster.Document, now time.Time) ([]*ringState, error) {
 		if err != nil {
 			return nil, fmt.Errorf("the %s ring: %w", r.Name, err)
 		}
-		s.pending = stored.Converging || Differs(s.builder, s.targets)
+		s.pending, s.converging = stored.Converging || Differs(s.builder, s.targets) || s.lacksReplicas(s.builder), stored.Converging
 		all = append(all, s)
 	}
 	return all, nil
@@ -94,7 +100,7 @@ func targets(s *cluster.Spec, r cluster.Ring) (all []Target) {
 			failed := d.State == cluster.Failed || d.Out
 			if !used || d.State == cluster.Removing && !failed {
 				continue
-			} else if d.State != cluster.Active || failed {
+			} else if d.State != cluster.Active || failed || slices.Contains(d.Missed, r.Name) {
 				weight = 0
 			}
 			all = append(all, Target{Failed: failed, Device: ring.Device{
@@ -111,7 +117,7 @@ func Idle(d *cluster.Document) (bool, error) {
 		return true, nil
 	}
 	rings, err := openRings(d, time.Time{})
-	unfinished := slices.ContainsFunc(rings, func(r *ringState) bool { return r.pending || r.Pending })
+	unfinished := slices.ContainsFunc(rings, func(r *ringState) bool { return r.pending || r.Pending || r.raising() })
 	leaving := slices.ContainsFunc(d.Nodes, func(n cluster.Node) bool {
 		return leaves(n.State) || slices.ContainsFunc(n.Disks, func(d cluster.Disk) bool { return leaves(d.State) })
 	})
@@ -145,7 +151,7 @@ func Next(d *cluster.Document, o Observation) (next *cluster.Document, what stri
 	if err != nil {
 		return nil, "", err
 	}
-	if i := slices.IndexFunc(next.Rings, func(r cluster.Ring) bool { return r.Pending }); i >= 0 {
+	if i := slices.IndexFunc(next.Rings, func(r cluster.Ring) bool { return r.Pending }); i >= 0 && !slices.ContainsFunc(rings, (*ringState).mayHaveSoleVoter) {
 		next.Offer(&next.Rings[i])
 		next.Revision++
 		return next, "offer the policy of the " + next.Rings[i].Name + " ring to clients", nil
@@ -158,7 +164,7 @@ func Next(d *cluster.Document, o Observation) (next *cluster.Document, what stri
 	if what = forget(next, rings, o.Voters); what != "" {
 		return next, what, nil
 	}
-	what, err = stepRings(next, rings, o, Cutoff(o.Now.Add(-age), o.Now))
+	what, err = stepPowerOrRings(next, rings, o, Cutoff(o.Now.Add(-age), o.Now))
 	return next, what, err
 }
 
@@ -284,7 +290,7 @@ func stepRing(next *cluster.Document, r *ringState, g gate) (moved, left int, er
 	if next.Forced {
 		r.keepDevices()
 	}
-	change, err := Step(r.builder, r.targets)
+	change, err := r.step(r.builder)
 	if err != nil {
 		return 0, 0, fmt.Errorf("the %s ring: %w", r.Name, err)
 	}
@@ -340,7 +346,7 @@ const maxSteps = 500
 func converge(r *ringState, visit ...func()) (steps, moved int, err error) {
 	for ; steps < maxSteps; steps++ {
 		trial := r.builder.Clone()
-		c, err := Step(trial, r.targets)
+		c, err := r.step(trial)
 		if err != nil {
 			return steps, moved, fmt.Errorf("the %s ring: %w", r.Name, err)
 		} else if c.Empty() {

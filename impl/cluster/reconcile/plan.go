@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"apus/impl/cluster"
+	"apus/impl/lib/caspaxos"
 	"apus/impl/policy"
 	"apus/impl/ring"
 	"apus/impl/ring/builder"
@@ -35,6 +36,14 @@ type Plan struct {
 // Avoidable returns the risks that more machines or disks would remove.
 func (p *Plan) Avoidable() []string {
 	return slices.DeleteFunc(slices.Clone(p.Risks), func(risk string) bool { return slices.Contains(p.losses, risk) })
+}
+
+// Remedy returns what would remove one of the risks.
+func (p *Plan) Remedy(risk string) string {
+	if slices.Contains(p.losses, risk) {
+		return "bring the failed machines or disks back"
+	}
+	return "add machines or disks"
 }
 
 // RingPlan says which failures a ring survives.
@@ -81,6 +90,7 @@ func NewPlan(d *cluster.Document, reports map[string]Report, now time.Time) (*Pl
 	if err != nil {
 		return nil, err
 	}
+	raiseAtOnce(rings)
 	p, space := &Plan{}, newSpace(d, reports, rings)
 	for _, r := range rings {
 		var of *policy.Policy
@@ -97,7 +107,9 @@ func NewPlan(d *cluster.Document, reports map[string]Report, now time.Time) (*Pl
 
 // addRing takes the steps of a ring, whose policy is nil for accounts and containers.
 func (p *Plan) addRing(r *ringState, of *policy.Policy, space *space) error {
-	if usable := len(slices.DeleteFunc(slices.Clone(r.targets), func(t Target) bool { return t.Weight == 0 })); usable < r.Replicas {
+	if usable := len(slices.DeleteFunc(slices.Clone(r.targets), func(t Target) bool { return t.Weight == 0 })); usable == 0 && r.strong && r.Replicas == 1 {
+		return fmt.Errorf(`the only replica of %s cannot move; add two disks and run %q first, or use "apus cluster replace" if its disk has failed`, title(r, of), cluster.RaiseCommand)
+	} else if usable < r.Replicas {
 		return fmt.Errorf("%s needs %d disks, and only %d would be in use; add disks first", title(r, of), r.Replicas, usable)
 	}
 	before, need := placementOf(r.builder), needs(r.Replicas, of)
@@ -162,11 +174,15 @@ func (p *Plan) addRisks(name string, before placement, after RingPlan, need Tole
 		return
 	}
 	known := len(p.Risks)
-	switch least := before.without(r.failed()).survivors(); {
+	left := before.without(r.failed())
+	sole, hasSoleVoter := r.soleVoter(before)
+	switch least := left.survivors(); {
 	case least < need.Data:
 		risk("would lose data: some partitions have only %d of the %d replicas that they need on other disks", least, need.Data)
-	case least < swift.Majority(r.Replicas):
+	case least < swift.Majority(len(before.rows)) && !(hasSoleVoter && len(before.rows) < caspaxos.MinGroup):
 		risk(`would have partitions without a majority of their replicas, which can lack recent writes and need "apus repair-voters"`)
+	case hasSoleVoter && left.lost[sole]:
+		risk(soleVoterRisk)
 	}
 	p.losses = append(p.losses, p.Risks[known:]...)
 	machines, zones := before.tolerance(need, byMachine), before.tolerance(need, byZone)
@@ -177,7 +193,7 @@ func (p *Plan) addRisks(name string, before placement, after RingPlan, need Tole
 		risk("would accept writes with fewer machines down: %d instead of %d", after.Machines.Writes, machines.Writes)
 	case after.Zones.Data < zones.Data:
 		risk("would survive the loss of fewer zones: %d instead of %d", after.Zones.Data, zones.Data)
-	case after.During.Machines != after.Machines.min(before.without(r.failed()).tolerance(need, byMachine)):
+	case after.During.Machines != after.Machines.min(left.tolerance(need, byMachine)):
 		risk("would survive the failure of fewer machines while data moves than before or afterwards")
 	}
 }
@@ -322,10 +338,11 @@ func (s *space) sorted() []*diskSpace {
 
 func (p *Plan) addMoves(before, after placement, of *policy.Policy, s *space) {
 	var bytes float64
-	for r, row := range before.rows {
-		for part, id := range row {
+	for r := 0; r < len(after.rows) && before.rows != nil; r++ {
+		isNew := r >= len(before.rows)
+		for part, id := range before.rows[min(r, len(before.rows)-1)] {
 			from, to := &before.devices[id], &after.devices[after.rows[r][part]]
-			if keyOf(&from.Device) == keyOf(&to.Device) {
+			if keyOf(&from.Device) == keyOf(&to.Device) && !isNew {
 				continue
 			}
 			if p.Moved++; of == nil {
@@ -335,7 +352,9 @@ func (p *Plan) addMoves(before, after placement, of *policy.Policy, s *space) {
 			if source.used > 0 {
 				size = source.used / float64(source.replicas)
 			}
-			bytes, source.added = bytes+size, source.added-size
+			if bytes += size; !isNew {
+				source.added -= size
+			}
 			s.of(to).added += size
 		}
 	}

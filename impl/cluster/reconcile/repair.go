@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +21,7 @@ func Repair(d *cluster.Document, o Observation, w *Watch) (next *cluster.Documen
 	if d.Released || !d.Built() {
 		return nil, "", nil
 	}
-	for _, stage := range []func(*cluster.Document, Observation, *Watch) (*cluster.Document, string, error){readmit, fence, markOut, takeBack} {
+	for _, stage := range []func(*cluster.Document, Observation, *Watch) (*cluster.Document, string, error){clearMissed, readmit, fence, markOut, takeBack} {
 		if next, what, err = stage(d, o, w); next != nil || err != nil {
 			break
 		}
@@ -144,37 +145,43 @@ func checkWitnesses(_ *cluster.Document, down []cluster.Selection, o Observation
 
 func checkPlan(next *cluster.Document, _ []cluster.Selection, o Observation) error {
 	p, err := NewPlan(next, o.Reports, o.Now)
-	if err == nil && len(p.Risks) > 0 {
-		return Wait(p.Risks[0] + "; add machines or disks")
+	if err != nil {
+		return err
+	} else if i := slices.IndexFunc(p.Risks, func(risk string) bool { return !strings.HasSuffix(risk, soleVoterRisk) }); i >= 0 {
+		return Wait(p.Risks[i] + "; " + p.Remedy(p.Risks[i]))
 	}
-	return err
+	return nil
 }
 
 func checkUnusable(next *cluster.Document, _ []cluster.Selection, o Observation) error {
 	status, err := o.Health()
 	for i := 0; err == nil && i < len(status.Rings); i++ {
-		err = checkRemoval(&next.Spec, status, &status.Rings[i])
+		err = checkRemoval(&next.Spec, o.Reports, status, status.Rings[i])
 	}
 	return err
 }
 
-// checkRemoval returns a Wait unless a ring can do without its devices that are out: they must not serve, and every partition must
-// have a quorum without them. Otherwise their return would end an outage that their removal makes permanent.
-func checkRemoval(s *cluster.Spec, status *health.Cluster, r *health.Ring) error {
+// checkRemoval returns a Wait unless a ring can do without its devices that are out: they must be broken or not serve, and every
+// partition must have a quorum without them. Otherwise their return would end an outage that their removal makes permanent.
+func checkRemoval(s *cluster.Spec, reports map[string]Report, status *health.Cluster, r health.Ring) error {
 	removes := false
+	r.Disks = maps.Clone(r.Disks)
 	for _, sel := range s.Disks() {
 		i := slices.IndexFunc(r.Ring.Devices(), func(d *ring.Device) bool { return sel.Disk.Out && keyOf(d) == keyOfDisk(sel) })
 		if i < 0 || sel.Disk.State == cluster.Failed {
 			continue
 		}
 		removes = true
-		if disk, responds := r.Disks[r.Ring.Devices()[i].ID]; responds && disk.Unusable == "" && sel.Disk.Left.IsZero() {
+		id := r.Ring.Devices()[i].ID
+		if reports[sel.Node.Name].Disks[sel.Disk.Name].Broken {
+			delete(r.Disks, id) // it can no longer vote
+		} else if disk, responds := r.Disks[id]; responds && disk.Unusable == "" && sel.Disk.Left.IsZero() {
 			return waitf("%s still serves data; check the agent of %s", sel, sel.Node.Name)
 		}
 	}
 	if !removes {
 		return nil
-	} else if n := r.WithoutQuorum(status.Voting(r)); n > 0 {
+	} else if n := r.WithoutQuorum(status.Voting(&r)); n > 0 {
 		return waitf("%d partitions of the %s ring have no quorum without the disks that are down; bring them back", n, r.Name)
 	}
 	return nil
@@ -249,7 +256,9 @@ func takeBack(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, 
 // clearMarks clears Out in the successor of d for the disks that work again, and returns them.
 func clearMarks(d, next *cluster.Document, o Observation, w *Watch) (back []cluster.Selection) {
 	for _, sel := range next.Disks() {
-		if sel.Disk.Out && !sel.Node.Out && sel.Disk.State == cluster.Active && isBack(d, sel, o, w, stepInterval(d)) {
+		if len(sel.Disk.Missed) > 0 { // it has yet to catch up; see clearMissed
+			continue
+		} else if sel.Disk.Out && !sel.Node.Out && sel.Disk.State == cluster.Active && isBack(d, sel, o, w, stepInterval(d)) {
 			sel.Disk.Out, back = false, append(back, sel)
 		}
 	}

@@ -18,8 +18,9 @@ type site struct {
 	*world
 	watch Watch
 	// dead holds the names of machines and disks, and silent those of machines of which only the agent is down.
-	dead, silent []string
-	witness      string
+	// The disks in readOnly serve reads.
+	dead, silent, readOnly []string
+	witness                string
 }
 
 func newSite(t *testing.T, machines, disks int) *site {
@@ -30,6 +31,8 @@ func newSite(t *testing.T, machines, disks int) *site {
 				delete(all, name)
 			} else if slices.Contains(s.dead, sel.String()) {
 				all[name].Disks[sel.Disk.Name] = DiskReport{Problem: "unmounted"}
+			} else if slices.Contains(s.readOnly, sel.String()) {
+				all[name].Disks[sel.Disk.Name] = DiskReport{Problem: "read-only", Broken: true}
 			}
 		}
 	}
@@ -96,6 +99,8 @@ func TestWhatSelfRepairTakesOut(t *testing.T) {
 	}{
 		"a machine":             {4, 2, []string{"s1"}, nil, []string{"s1:d0", "s1:d1"}, ""},
 		"a disk":                {3, 2, []string{"s2:d1"}, nil, []string{"s2:d1"}, ""},
+		"a read-only disk":      {3, 2, nil, func(s *site) { s.readOnly = []string{"s2:d1"} }, []string{"s2:d1"}, ""},
+		"a read-only voter":     {4, 1, nil, func(s *site) { s.readOnly = []string{"s2:d0"}; s.leaveVoters(2) }, nil, "no quorum without"},
 		"a machine that drains": {4, 1, []string{"s2"}, func(s *site) { s.set("s2", cluster.Draining) }, []string{"s2:d0"}, ""},
 		"no other machine":      {3, 2, []string{"s2"}, nil, nil, "would survive the loss of fewer machines"},
 		"no other disk":         {3, 1, []string{"s2:d0"}, nil, nil, "needs 3 disks"},
@@ -105,7 +110,7 @@ func TestWhatSelfRepairTakesOut(t *testing.T) {
 		"a whole zone":          {8, 1, []string{"s1", "s2"}, inTwoZones, nil, "all of zone r1z0 is down"},
 		"another reaches it":    {4, 1, []string{"s2"}, func(s *site) { s.witness = "s3" }, nil, "s3 reaches s2"},
 		"only its agent":        {4, 1, nil, func(s *site) { s.silent = []string{"s2"} }, nil, "s2:d0 still serves"},
-		"no other quorum":       {4, 1, []string{"s2"}, (*site).leaveOneVoter, nil, "no quorum without"},
+		"no other quorum":       {4, 1, []string{"s2"}, func(s *site) { s.leaveVoters(1) }, nil, "no quorum without"},
 		"maintenance":           {4, 2, []string{"s2:d0"}, func(s *site) { s.Nodes[1].Maintenance = true }, nil, "s2 is in maintenance"},
 		"paused":                {4, 1, []string{"s2"}, func(s *site) { s.Paused = true }, nil, "paused"},
 		"off":                   {4, 1, []string{"s2"}, func(s *site) { s.RepairAfter = cluster.NoRepair }, nil, "it is off"},
@@ -130,8 +135,8 @@ func TestWhatSelfRepairTakesOut(t *testing.T) {
 	}
 }
 
-// leaveOneVoter makes only the first primary of each partition vote, as if the others were still being caught up.
-func (s *site) leaveOneVoter() {
+// leaveVoters makes only the first primaries of each partition vote, as if the others were still being caught up.
+func (s *site) leaveVoters(n int) {
 	down := s.health
 	s.health = func(r *health.Ring) {
 		for id, disk := range r.Disks {
@@ -143,7 +148,9 @@ func (s *site) leaveOneVoter() {
 			for _, d := range r.Ring.Primaries(p) {
 				config.Members = append(config.Members, caspaxos.Member{ID: d.ID, Incarnation: "i"})
 			}
-			r.Disks[config.Members[0].ID].Voters[p] = caspaxos.Membership{Incarnation: "i", Joined: true, Config: config, Power: r.Ring.PartPower()}
+			for _, m := range config.Members[:n] {
+				r.Disks[m.ID].Voters[p] = caspaxos.Membership{Incarnation: "i", Joined: true, Config: config, Power: r.Ring.PartPower()}
+			}
 		}
 		down(r)
 	}

@@ -82,7 +82,7 @@ func survivorsSettled(r health.Ring, failed func(*ring.Device) bool, since healt
 		case failed(d):
 		case disk.Unusable != "":
 			return waitf("%s/%s cannot be used either: %s", d.IP, d.Device, disk.Unusable)
-		case !hasReplicated(disk.Compared, survives, since):
+		case !hasReplicated(disk.Compared, r.Ring, survives, since):
 			return waitf("%s/%s has not replicated all its partitions of the %s ring since the last step; "+
 				`if data is lost for good, "apus cluster resume --force" takes the next step`, d.IP, d.Device, r.Name)
 		}
@@ -90,12 +90,14 @@ func survivorsSettled(r health.Ring, failed func(*ring.Device) bool, since healt
 	return nil
 }
 
-func hasReplicated(r *health.Record, to map[int]bool, since health.UnixTime) bool {
+func hasReplicated(r *health.Record, of *ring.Ring, to map[int]bool, since health.UnixTime) bool {
 	if r == nil || r.SavedAt < since {
 		return false
 	}
-	for _, e := range r.Entries {
-		if e.At < since || slices.ContainsFunc(slices.Concat(e.Lacking, e.Unknown), func(id int) bool { return to[id] }) {
+	for part, e := range r.Entries {
+		if int(part) >= of.Partitions() && of.Info().NextPartPower != 0 { // it holds only the links of the next partition power
+			continue
+		} else if e.At < since || slices.ContainsFunc(slices.Concat(e.Lacking, e.Unknown), func(id int) bool { return to[id] }) {
 			return false
 		}
 	}

@@ -25,7 +25,7 @@ type Target struct {
 // Change is the effect of a step on a ring.
 type Change struct {
 	Added, Removed []ring.Device
-	// Edited reports that a weight or a zone has changed.
+	// Edited reports that a weight, a zone or the number of replicas has changed.
 	Edited bool
 	// Moved counts the replicas of partitions that have another device.
 	Moved int
@@ -39,9 +39,15 @@ const minImprovement = 1
 
 // Step moves b one rebalance towards the targets, as if min_part_hours had passed. A device that is no target is drained, and
 // removed by a later step. While there are failed devices, only their replicas move. If the change is empty, b must be discarded.
-func Step(b *builder.Builder, targets []Target) (Change, error) {
+func Step(b *builder.Builder, targets []Target) (Change, error) { return step(b, targets, 0) }
+
+// step is like Step, but can add replicas instead of moving one.
+func step(b *builder.Builder, targets []Target, added float64) (Change, error) {
 	before := rows(b)
 	c, rebuilds, err := edit(b, targets)
+	if err == nil && added > 0 {
+		c.Edited, err = true, b.SetReplicas(b.Replicas()+added)
+	}
 	if err != nil {
 		return c, err
 	}
@@ -50,7 +56,7 @@ func Step(b *builder.Builder, targets []Target) (Change, error) {
 		return c, err
 	}
 	hours := b.MinPartHours()
-	if b.PretendMinPartHoursPassed(); rebuilds {
+	if b.PretendMinPartHoursPassed(); rebuilds || added > 0 {
 		err = b.SetMinPartHours(1)
 		b.PretendAllMoved()
 	}
@@ -165,6 +171,9 @@ func countMoves(before, after [][]int) (moved int, err error) {
 		if moved += n; n > 1 {
 			return moved, fmt.Errorf("the step would move %d replicas of partition %d", n, part)
 		}
+	}
+	for _, row := range after[len(before):] {
+		moved += len(row)
 	}
 	return moved, nil
 }

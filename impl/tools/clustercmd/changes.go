@@ -55,7 +55,7 @@ func (c *consent) ask(p *reconcile.Plan) error {
 	}
 	switch {
 	case p != nil && len(p.Risks) > 0 && !c.acceptRisk:
-		return fmt.Errorf("refused, because %s; add machines or disks first, or override this with --accept-risk", p.Risks[0])
+		return fmt.Errorf("refused, because %s; %s first, or override this with --accept-risk", p.Risks[0], p.Remedy(p.Risks[0]))
 	case c.dryRun:
 		return errDryRun
 	case c.yes:
@@ -189,6 +189,8 @@ func (s *session) replaceCommand(f *pflag.FlagSet) action {
 		}
 		if old.IsOut() {
 			c.printf("%s is out. If it is empty, the cluster takes it back once its data has been rebuilt elsewhere.\n", old)
+		} else if v.Rings[0].Replicas == 1 {
+			c.printf("The cluster has no second replica, so whatever %s lacks is lost.\n", old)
 		} else {
 			c.printf("The replicators rebuild the data of %s in place, without a change of the rings unless its size differs.\n", old)
 		}

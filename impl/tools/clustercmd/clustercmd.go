@@ -74,7 +74,10 @@ func commands() []command {
 		{"lock-out", "MACHINE", "Refuse a machine at once, as when it is stolen, and revoke all tokens", 1, 1, (*session).lockOutCommand},
 		{"set-weight", "MACHINE[:DISK] WEIGHT", "Change the share of the data that disks get", 2, 2, (*session).weightCommand},
 		{"set-zone", "MACHINE ZONE", "Move a machine to another failure domain", 2, 2, (*session).zoneCommand},
+		{"set-replicas", "3", "Give a cluster that has started with fewer replicas three of them", 1, 1, (*session).replicasCommand},
+		{"set-address", "[ADDRESS]", "Give this machine a new IP address; it keeps its data", 0, 1, (*session).addressCommand},
 		{"add-policy", "NAME", "Add a replicated or erasure-coded storage policy", 1, 1, (*session).policyCommand},
+		{"set-partition-power", "POWER", "Raise the partition power of a storage policy's ring", 1, 1, (*session).powerCommand},
 		{"config", "[FILE]", "List the configuration files, or print one", 0, 1, (*session).configCommand},
 		{"set", "FILE SECTION KEY=VALUE...", "Change options on every machine; an empty value removes one", 3, -1, (*session).setCommand},
 		{"maintenance", "MACHINE...", "Keep self-repair from rebuilding the data of machines while they are down", 1, -1, (*session).maintenanceCommand},
@@ -139,7 +142,7 @@ func (s *session) printOverview() {
 		"Sets up and changes a cluster that manages its own rings, configuration and certificates. Run the\n" +
 		"commands as root on any of its machines. \"apus cluster COMMAND --help\" lists the options.\n\nCommands:\n")
 	for _, c := range commands() {
-		s.printf("  %-15s %s\n", c.name, c.summary)
+		s.printf("  %-19s %s\n", c.name, c.summary)
 	}
 }
 

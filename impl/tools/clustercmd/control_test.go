@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -434,5 +435,22 @@ func TestStateOfRelease04(t *testing.T) {
 			}
 			require.NotContains(t, b.run("history"), "warning")
 		}
+	})
+}
+
+// An agent looks for new members only while it has no leader, so a learner must notice that too.
+func TestLearnerForgetsASilentLeader(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		all := s.found(6)
+		time.Sleep(30 * time.Second)
+		learner := all[slices.IndexFunc(all, func(b *box) bool { status := b.status(); return !slices.Contains(status.Voters, status.ID) })]
+		require.NotZero(t, learner.status().Leader)
+		for _, b := range all {
+			if b != learner {
+				b.stop()
+			}
+		}
+		time.Sleep(10 * time.Second)
+		require.Zero(t, learner.status().Leader)
 	})
 }

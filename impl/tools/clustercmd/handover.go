@@ -135,11 +135,11 @@ func (s *session) adoptCommand(f *pflag.FlagSet) action {
 			app.Volumes, err = s.inspect(disks, m.node.Directories)
 		}
 		if err == nil && m.node.IP == "" {
-			m.node.IP, err = s.onlyAddress()
+			m.node.IP, err = s.onlyAddress(withOption)
 		}
 		self, key := s.dir.NewNode(s.host.FS, m.node)
 		if app.Node = self; err == nil {
-			err = cmp.Or(s.checkAddress(&self), agent.CheckOwnFiles(doc, &app), doc.Join(app.Applicant), s.checkOwner(&self, app.Volumes))
+			err = cmp.Or(s.checkAddress(&self, withOption), agent.CheckOwnFiles(doc, &app), doc.Spec.Join(app.Applicant), s.checkOwner(&self, app.Volumes))
 		}
 		if err == nil && m.replaceConfig {
 			err = doc.CompleteFiles()

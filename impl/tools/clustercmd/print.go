@@ -77,6 +77,9 @@ func (s *session) printPlan(p *reconcile.Plan) {
 	if p.Moved > 0 && !differs {
 		s.printf("The same holds while data moves.\n")
 	}
+	if !slices.ContainsFunc(p.Rings, func(r reconcile.RingPlan) bool { return r.Disks.Data > 0 }) {
+		s.printf("The cluster keeps "+noRedundancy+"%q.\n", cluster.RaiseCommand)
+	}
 	for _, risk := range p.Risks {
 		s.printf("Risk: %s.\n", risk)
 	}
@@ -115,6 +118,7 @@ func (st *Status) text(verbose bool) string {
 		}
 		b.WriteString("\n")
 	}
+	st.printIncreases(&b)
 	if u := st.Upgrade; u != nil {
 		fmt.Fprintf(&b, "Upgrading: stage %d of %d waits for %s.\n", u.Stage, cluster.UpgradeStages, cmp.Or(strings.Join(u.Awaits, ", "), "the leader"))
 	}

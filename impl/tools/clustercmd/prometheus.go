@@ -51,7 +51,11 @@ func (s *session) setMetricsPort(ctx context.Context, c *agent.Client, what stri
 		before := next.Spec.Clone()
 		next.SetMetricsPort(port)
 		next.Revision++
-		return s.checkOptions(&before, next, c.Self(next), false)
+		if err := s.checkOptions(&before, next, c.Self(next), false); err != nil {
+			return err
+		}
+		_, err := c.Check(ctx, &next.Spec) // a machine that is down can only lose its metrics
+		return err
 	})
 	if err == nil { // standard output is for the configuration
 		fmt.Fprintln(s.std.Err, `Accepted. The servers reload zone by zone; "apus cluster status" shows when they have.`)
@@ -60,7 +64,7 @@ func (s *session) setMetricsPort(ctx context.Context, c *agent.Client, what stri
 }
 
 const prometheusHead = `# Prometheus configuration for this cluster. Print it again when machines join or leave.
-# Copy alerts.yml from docs/monitoring in the source of apus to the directory of this file.
+# Copy alerts.yml to the directory of this file, from /usr/share/apus/monitoring or from docs/monitoring in the source.
 rule_files: [alerts.yml]
 scrape_configs:
   - job_name: swift

@@ -104,11 +104,13 @@ func (r *recovery) rescueFiles(ctx context.Context, c *agent.Client) (bool, erro
 		return false, err
 	} else if hasQuorum && len(r.named) == 0 {
 		return false, errors.New("the agents have a quorum, and need no recovery; to give up machines that are lost for good, name them")
+	} else if hasQuorum && r.dryRun {
+		return false, nil
 	} else if hasQuorum { // an interrupted run may have left the cluster's secrets there
 		return false, r.host.FS.RemoveAll(r.rescue(""))
 	}
 	self := c.Self(doc)
-	if err := errors.Join(c.Standing(ctx), checkSurvivor(doc, self, statuses)); err != nil {
+	if err := errors.Join(c.CheckAddress(doc), c.Standing(ctx), checkSurvivor(doc, self, statuses)); err != nil {
 		return false, err
 	}
 	r.printPlanOfRecovery(doc, self, statuses)

@@ -30,6 +30,22 @@ func TestRecoverRefusesWhatNeedsNone(t *testing.T) {
 	})
 }
 
+func TestDryRunOfRecoverKeepsTheRescuedFiles(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		all := s.found(3)
+		b := all[0]
+		all[2].stop()
+		time.Sleep(10 * time.Second)
+		b.run("export " + wholeDir + "/" + rescueDir)
+		before := b.backUp(wholeDir)
+		b.run("recover --dry-run s3")
+		require.Equal(t, before, b.backUp(wholeDir))
+		b.recoverFor(time.Minute, "s3")
+		require.NotContains(t, b.backUp(wholeDir), wholeDir+"/"+rescueDir+"/object.builder")
+		require.Contains(t, before, wholeDir+"/"+rescueDir+"/object.builder")
+	})
+}
+
 // recoverFor runs the command for a time, and returns its output.
 func (b *box) recoverFor(d time.Duration, line string) string {
 	var out strings.Builder

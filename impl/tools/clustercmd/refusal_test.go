@@ -50,6 +50,7 @@ func TestSetRefusesWhatWouldBreak(t *testing.T) {
 		} {
 			b.refused("set proxy-server "+change, message)
 		}
+		b.refused("prometheus --enable --port 8081", "on s3, the metrics endpoint cannot use the port 8081")
 		require.Equal(t, version, b.document().Version)
 		require.Contains(t, b.run("set --force --dry-run proxy-server filter:tempauth user_admin_admin="), "valid")
 
@@ -66,8 +67,10 @@ func TestCertificateIsDistributed(t *testing.T) {
 		first, renewed := b.issue("/first", time.Hour, "storage.example.com"), b.issue("/renewed", 2*time.Hour, "storage.example.com")
 		b.issue("/old", -time.Hour, "storage.example.com")
 		b.issue("/nameless", time.Hour)
+		require.NoError(t, host.ReplaceFile(b.fs, "/cut.crt", append(b.read("/first.crt"), b.read("/old.crt")[:100]...)))
 		for args, message := range map[string]string{
-			"/absent": "name a PEM file", "/first.crt": "unencrypted key", "/first.crt /renewed.key": "does not match",
+			"/cut.crt /first.key": "only 1 of the 2 certificates",
+			"/absent":             "name a PEM file", "/first.crt": "unencrypted key", "/first.crt /renewed.key": "does not match",
 			"/old.crt /old.key": "expired at", "/nameless.crt /nameless.key": "no subject alternative name",
 		} {
 			b.refused("set-certificate "+args, message)
@@ -97,6 +100,22 @@ func TestCertificateIsDistributed(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		require.Empty(t, b.document().Certificate)
 		require.NotContains(t, all[1].backUp(wholeDir), installedCertificate)
+	})
+}
+
+func TestStatusWarnsOfTheCertificatesEnd(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		b := s.found(1)[0]
+		require.NotContains(t, b.run("status"), "HTTPS")
+		b.issue("/long", 30*24*time.Hour+time.Minute, "storage.example.com")
+		b.run("set-certificate /long.crt /long.key")
+		require.NotContains(t, b.run("status"), "HTTPS")
+		time.Sleep(time.Minute)
+		require.Contains(t, b.run("status"), "the HTTPS certificate expires at 2000-01-31")
+		b.issue("/short", time.Minute, "storage.example.com")
+		b.run("set-certificate /short.crt /short.key")
+		time.Sleep(2 * time.Minute)
+		require.Contains(t, b.run("status"), "the HTTPS certificate expired at 2000-01-01")
 	})
 }
 

@@ -3,6 +3,9 @@ package clustercmd
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -63,6 +66,70 @@ func TestMachineThatOthersReachIsNotMarked(t *testing.T) {
 		require.False(t, leader.takesForOut(others[0]))
 		require.Contains(t, leader.status().Repair, "looks like a network partition")
 	})
+}
+
+// failingDisk fails the syncs of all files on the disks with the error that it points to.
+type failingDisk struct {
+	host.FS
+	err *atomic.Pointer[error]
+}
+
+type failingFile struct {
+	host.File
+	err *atomic.Pointer[error]
+}
+
+// errHangs makes a sync wait until the failure ends.
+var errHangs = errors.New("hangs")
+
+func (f failingFile) Sync() error {
+	for failure := f.err.Load(); failure != nil; failure = f.err.Load() {
+		if *failure != errHangs {
+			return *failure
+		}
+		time.Sleep(time.Second)
+	}
+	return nil
+}
+
+func (d failingDisk) OpenFile(name string, flag int, perm fs.FileMode) (host.File, error) {
+	f, err := d.FS.OpenFile(name, flag, perm)
+	if failure := d.err.Load(); err == nil && failure != nil && strings.HasPrefix(name, "/srv/node/") {
+		return failingFile{f, d.err}, nil
+	}
+	return f, err
+}
+
+func TestBrokenDiskIsMarked(t *testing.T) {
+	for want, failure := range map[string]error{
+		"read-only": host.ErrReadOnly, "input/output": host.ErrIO, "needs cleaning": host.ErrCorrupt, "": host.ErrNoSpace, "is out of service": nil,
+		"has not completed a write": errHangs,
+	} {
+		inSite(t, func(t *testing.T, s *site) {
+			leader, others := s.foundWithSpare()
+			b, failing := others[0], new(atomic.Pointer[error])
+			b.stop()
+			b.fs = failingDisk{b.fs, failing}
+			b.start()
+			if failure == nil {
+				require.NoError(t, errors.Join(b.fs.MkdirAll("/srv/node/a/labels", 0o755), b.fs.MkdirAll("/srv/node/a/accounts/1/abc/d", 0o755),
+					host.ReplaceFile(b.fs, "/srv/node/a/accounts/1/abc/d/d.db", nil),
+					host.ReplaceFile(b.fs, "/srv/node/a/labels/account.json", []byte(`{"salt": "s", "fingerprint": "of another cluster"}`))))
+			} else {
+				failing.Store(&failure)
+			}
+			time.Sleep(4 * time.Minute)
+			sel, err := leader.document().Select(b.name + ":a")
+			require.NoError(t, err)
+			require.Equal(t, want != "", sel.IsOut(), failure)
+			require.Contains(t, b.status().Disks["a"].Problem, want)
+
+			failing.Store(nil)
+			time.Sleep(2 * time.Second)
+			require.NoError(t, b.fs.RemoveAll("/srv/node/a/accounts"))
+			require.Empty(t, b.status().Disks["a"].Problem)
+		})
+	}
 }
 
 func TestOldDataDoesNotReturn(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"apus/impl/cluster/agent"
 	"apus/impl/config"
 	"apus/impl/daemon"
+	"apus/impl/host"
 )
 
 // This file has the commands that move no data.
@@ -80,7 +81,11 @@ func (s *session) certificateCommand(f *pflag.FlagSet) action {
 	return s.withClient(func(ctx context.Context, c *agent.Client, args []string) error {
 		pair, err := tlsconfig.LoadPair(s.host.FS, s.std.Abs(args[0]), s.std.Abs(args[len(args)-1]))
 		if err != nil {
-			return fmt.Errorf("%w; name a PEM file with the certificate chain, and then one with its unencrypted key", err)
+			return fmt.Errorf("%w; name a PEM file with the server's certificate followed by its chain, and then one with its unencrypted key", err)
+		}
+		text, _ := host.ReadText(s.host.FS, s.std.Abs(args[0]), 1<<20) // it has just been read
+		if begun := strings.Count(string(text), "-----BEGIN CERTIFICATE-----"); begun > len(pair.Certificate) {
+			return fmt.Errorf("only %d of the %d certificates in %s are complete; copy the file again", len(pair.Certificate), begun, args[0])
 		}
 		names := slices.Clone(pair.Leaf.DNSNames)
 		for _, ip := range pair.Leaf.IPAddresses {

@@ -68,7 +68,7 @@ func (m *machine) replaceOption(f *pflag.FlagSet) {
 // requireNew returns an error if this machine is in a cluster already.
 func (s *session) requireNew() error {
 	if s.dir.IsMember(s.host.FS) {
-		return fmt.Errorf(`this machine is already in a cluster; "apus cluster status" shows it, and "apus cluster reset" erases its state in %s`, s.dir)
+		return fmt.Errorf(`this machine is already in a cluster; "apus cluster status" shows it, "apus cluster set-address" gives it a new address, and "apus cluster reset" erases its state in %s`, s.dir)
 	}
 	return nil
 }
@@ -95,8 +95,11 @@ func (s *session) addresses() ([]string, error) {
 	return nil, nil
 }
 
-// onlyAddress returns the address of a machine that has one network.
-func (s *session) onlyAddress() (string, error) {
+// withOption is how most commands take the address of this machine.
+const withOption = "with --address"
+
+// onlyAddress returns the address of a machine that has one network. how says how the operator can name another.
+func (s *session) onlyAddress(how string) (string, error) {
 	all, err := s.addresses()
 	all = slices.DeleteFunc(all, func(ip string) bool {
 		addr, err := netip.ParseAddr(ip)
@@ -106,7 +109,7 @@ func (s *session) onlyAddress() (string, error) {
 		all = v4
 	}
 	if err == nil && len(all) != 1 {
-		return "", usagef("name the address of this machine on the cluster's network with --address; it has %s", cmp.Or(strings.Join(all, ", "), "only loopback"))
+		return "", usagef("name the address of this machine on the cluster's network %s; it has %s", how, cmp.Or(strings.Join(all, ", "), "only loopback"))
 	} else if err != nil {
 		return "", err
 	}
@@ -114,10 +117,10 @@ func (s *session) onlyAddress() (string, error) {
 }
 
 // checkAddress returns an error unless this machine can listen on the agent's ports and on some others.
-func (s *session) checkAddress(n *cluster.Node, servers ...int) error {
+func (s *session) checkAddress(n *cluster.Node, how string, servers ...int) error {
 	addr, err := netip.ParseAddr(n.IP)
 	if !n.OwnConfig && (err != nil || addr.IsUnspecified() || addr.IsMulticast() || addr.Zone() != "" || addr.Unmap().String() != n.IP) {
-		return usagef("--address %q is not an IP address such as 10.0.0.11", n.IP)
+		return usagef("%q is not an IP address such as 10.0.0.11; name one %s", n.IP, how)
 	}
 	for _, port := range append(servers, agent.Port, agent.JoinPort) {
 		ln, err := s.host.Net.Listen(net.JoinHostPort(n.IP, strconv.Itoa(port)))
@@ -126,7 +129,7 @@ func (s *session) checkAddress(n *cluster.Node, servers ...int) error {
 		} else if errors.Is(err, fs.ErrPermission) {
 			return fmt.Errorf("%w; run the command as root", err)
 		} else if err != nil {
-			return fmt.Errorf("%s is not an address of this machine (%w); name one with --address", n.IP, err)
+			return fmt.Errorf("%s is not an address of this machine (%w); name one %s", n.IP, err, how)
 		}
 		if err := ln.Close(); err != nil {
 			return err
@@ -136,15 +139,18 @@ func (s *session) checkAddress(n *cluster.Node, servers ...int) error {
 }
 
 // initOptions describe a new cluster.
-type initOptions struct{ power, replicas, machines, port int }
+type initOptions struct {
+	power, replicas, machines, port int
+	oneDisk                         bool
+}
 
 func (s *session) initCommand(f *pflag.FlagSet) action {
 	var o initOptions
 	m := s.machineOptions(f)
 	m.placeOptions(f)
 	f.IntVar(&o.power, "part-power", cluster.DefaultPartPower, "partition power of the rings; the default suits up to about 40 disks, and each step doubles that")
-	f.IntVar(&o.replicas, "replicas", cluster.DefaultReplicas, "number of replicas; with fewer than 3, the policy is eventually consistent")
-	f.IntVar(&o.machines, "machines", 0, "number of machines with disks for which the first rings wait (default: --replicas)")
+	f.IntVar(&o.replicas, "replicas", cluster.DefaultReplicas, "number of replicas; with fewer than 3 on several disks, the policy is eventually consistent")
+	f.IntVar(&o.machines, "machines", 0, "number of machines with disks for which the first rings wait; with 1 and fewer than three disks, the cluster starts with one replica (default: --replicas)")
 	f.IntVar(&o.port, "port", 8080, "port of the proxies")
 	return func(ctx context.Context, args []string) error {
 		if err := s.requireNew(); err != nil {
@@ -153,17 +159,20 @@ func (s *session) initCommand(f *pflag.FlagSet) action {
 			return fmt.Errorf(`%s has a swift.conf; take its cluster over with "apus cluster adopt", or move the files away`, s.dir)
 		}
 		adminKey := rand.Text()
+		if o.oneDisk = o.startsOnOneDisk(len(args), f.Changed("replicas")); o.oneDisk {
+			o.replicas = 1
+		}
 		doc, err := o.document(adminKey, s.host.Clock.Now())
 		if err != nil {
 			return err
 		}
 		volumes, err := s.inspect(args, m.node.Directories)
 		if err == nil && m.node.IP == "" {
-			m.node.IP, err = s.onlyAddress()
+			m.node.IP, err = s.onlyAddress(withOption)
 		}
 		self, key := s.dir.NewNode(s.host.FS, m.node)
 		if err == nil {
-			err = cmp.Or(s.checkAddress(&self, doc.Ports()...), doc.Join(cluster.Applicant{Node: self, Volumes: volumes}), s.checkOwner(&self, volumes))
+			err = cmp.Or(s.checkAddress(&self, withOption, doc.Ports()...), doc.Join(cluster.Applicant{Node: self, Volumes: volumes}), s.checkOwner(&self, volumes))
 		}
 		if err != nil {
 			return err
@@ -180,9 +189,22 @@ func (s *session) initCommand(f *pflag.FlagSet) action {
 		}
 		s.printf("Created a cluster on %s (%s) with %s. ", self.Name, self.IP, count(len(volumes), "disk"))
 		s.printInvitation(token, defaultTokenLifetime, disksIn(doc.Nodes[0].Root))
-		s.printCredentials(doc, &self, adminKey)
-		return s.start(ctx, m, doc.Member(self.ID))
+		if s.printCredentials(doc, &self, adminKey); o.replicas == 1 {
+			s.printf("The cluster keeps "+noRedundancy+"%q.\n\n", cluster.RaiseCommand)
+		}
+		if !doc.IsStrong(doc.Rings[0]) {
+			s.printf("With %s, its policy is only eventually consistent, and stays so.\n\n", count(o.replicas, "replica"))
+		}
+		if err := s.start(ctx, m, doc.Member(self.ID)); err != nil || !m.started || !needsNoOthers(doc) {
+			return err
+		}
+		return s.withClient(s.awaitServers)(ctx, nil)
 	}
+}
+
+// needsNoOthers reports whether the first machine of a cluster suffices for its rings.
+func needsNoOthers(doc *cluster.Document) bool {
+	return doc.MinNodes == 1 && len(doc.Disks()) >= doc.Rings[0].Replicas
 }
 
 func (o initOptions) document(adminKey string, now time.Time) (*cluster.Document, error) {
@@ -191,6 +213,9 @@ func (o initOptions) document(adminKey string, now time.Time) (*cluster.Document
 	}
 	spec, err := cluster.NewSpec(o.power, o.replicas, adminKey, now)
 	spec.MinNodes = cmp.Or(o.machines, spec.MinNodes)
+	if o.oneDisk {
+		spec.SetStrong()
+	}
 	if o.port == cluster.DefaultMetricsPort {
 		spec.SetMetricsPort(o.port + 1)
 	}
@@ -206,7 +231,13 @@ func disksIn(root string) string { return usertext.ShellWord(cmp.Or(root, "/srv/
 
 func (s *session) printCredentials(doc *cluster.Document, n *cluster.Node, key string) {
 	url := endpoint(doc, n)
-	s.printf("Once it has %s with disks, each of them serves both APIs:\n\n", count(doc.MinNodes, "machine"))
+	if needsNoOthers(doc) {
+		s.printf("This machine serves both APIs:\n\n")
+	} else if replicas := doc.Rings[0].Replicas; doc.MinNodes < replicas {
+		s.printf("Once it has %s on at least %s, it serves both APIs:\n\n", count(replicas, "disk"), count(doc.MinNodes, "machine"))
+	} else {
+		s.printf("Once it has %s with disks, each of them serves both APIs:\n\n", count(doc.MinNodes, "machine"))
+	}
 	s.printf("    S3     endpoint %s   access key %s   secret key %s\n", url, cluster.AdminUser, key)
 	s.printf("    Swift  auth URL %s/auth/v1.0   user %s:%s   key %s\n\n", url, cluster.AdminAccount, cluster.AdminUser, key)
 }
@@ -293,15 +324,7 @@ func (s *session) joinCommand(f *pflag.FlagSet) action {
 		if err != nil {
 			return err
 		}
-		if p := offer.Plan; p != nil && (p.Moved > 0 || consent.dryRun) {
-			if app.Revision = offer.Revision; len(app.Volumes) == 0 {
-				p.Risks = nil // they are those of another change
-			}
-			err = consent.ask(p)
-		} else if consent.dryRun {
-			s.printf("This machine can join.\n")
-			err = errDryRun
-		}
+		err = consent.reviewOffer(&app, offer)
 		if app.Commit = true; err == nil {
 			offer, err = inviter.Apply(ctx, app)
 		}
@@ -323,10 +346,31 @@ func (s *session) joinCommand(f *pflag.FlagSet) action {
 	}
 }
 
+// reviewOffer returns an error unless the operator agrees to what joining changes.
+func (c *consent) reviewOffer(app *agent.Application, offer *agent.Offer) error {
+	moves := offer.MovesFrom != ""
+	if moves {
+		c.printMove(&app.Node, offer.MovesFrom)
+	}
+	switch p := offer.Plan; {
+	case p != nil && (p.Moved > 0 || c.dryRun):
+		if app.Revision = offer.Revision; len(app.Volumes) == 0 {
+			p.Risks = nil // they are those of another change
+		}
+		return c.ask(p)
+	case moves:
+		return c.ask(nil)
+	case c.dryRun:
+		c.printf("This machine can join.\n")
+		return errDryRun
+	}
+	return nil
+}
+
 // checkOffer returns an error unless the servers could run on this machine.
 func (s *session) checkOffer(app *agent.Application, offer *agent.Offer) error {
 	if !app.HasFiles { // otherwise its servers are running
-		if err := s.checkAddress(&app.Node, offer.Ports...); err != nil {
+		if err := s.checkAddress(&app.Node, withOption, offer.Ports...); err != nil {
 			return err
 		}
 	}
@@ -397,7 +441,7 @@ func (s *session) application(ctx context.Context, inviter *agent.Inviter, m *ma
 	if app.Node = m.node; err != nil {
 		return app, err
 	}
-	return app, s.checkAddress(&m.node)
+	return app, s.checkAddress(&m.node, withOption)
 }
 
 // printJoined reports whether the node is the last one for which a new cluster has waited.

@@ -35,6 +35,8 @@ type Status struct {
 	Capacity []health.Capacity `json:"capacity"`
 	Problems []string          `json:"problems"`
 	Warnings []string          `json:"warnings"`
+	// Increases lists the rings whose partition power is being raised.
+	Increases []reconcile.Increase `json:"increases,omitempty"`
 }
 
 type machineStatus struct {
@@ -129,6 +131,9 @@ func (s *session) gather(ctx context.Context, c *agent.Client) *Status {
 		st.Problems = append(st.Problems, staleWarning(r))
 	}
 	c.Installed = doc // it has the addresses for the next turn
+	if err := c.CheckAddress(doc); err != nil {
+		st.Problems = slices.Insert(st.Problems, 0, err.Error()) // it causes the others
+	}
 	statuses, failures := c.Statuses(ctx, doc)
 	st.Version, st.Paused, st.Released = doc.Version, doc.Paused, doc.Released
 	if st.Settled, err = reconcile.Idle(doc); err != nil {
@@ -140,14 +145,21 @@ func (s *session) gather(ctx context.Context, c *agent.Client) *Status {
 		}
 	}
 	if st.addMachines(doc, statuses, failures); !doc.Released {
+		st.addRedundancy(doc)
 		st.addRepair(doc, statuses)
+		st.addIncreases(doc, statuses)
+	}
+	if err := doc.CheckExpiry(s.host.Clock.Now()); err != nil && !doc.Released {
+		st.Warnings = append(st.Warnings, err.Error())
 	}
 	if doc.Upgrading() && !doc.Released {
 		st.Upgrade = &upgrade{doc.NextStage(), agent.AwaitedByUpgrade(doc, statuses)}
 	} else if doc.LacksMetrics() {
 		st.Warnings = append(st.Warnings, metricsAreOff+", and --disable ends this warning")
 	}
-	if doc.Built() {
+	if self := c.Self(doc); self != nil && self.Fenced {
+		st.Problems = append(st.Problems, "this machine is out, so the other servers refuse it until the cluster takes it back; run this command on another to check the data")
+	} else if doc.Built() {
 		age := time.Duration(0)
 		for _, one := range statuses {
 			age = max(age, one.RingsAge)
@@ -183,7 +195,7 @@ func (st *Status) addMachines(doc *cluster.Document, statuses map[string]agent.S
 		case n.ID == 0:
 			problem(`%s has not joined, or is locked out; run the command from "apus cluster token" on it`, n.IP)
 		case !up:
-			problem("%s: its agent does not respond: %v", n.Name, rootCause(failures[n.Name]))
+			problem(`%s: its agent does not respond: %v; if the machine has a new address, run "apus cluster set-address" on it`, n.Name, rootCause(failures[n.Name]))
 		case s.Reloading:
 			st.Settled, st.Waiting = false, n.Name+": "+s.Problem
 		case s.Problem != "":

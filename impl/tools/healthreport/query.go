@@ -60,13 +60,20 @@ const (
 
 // QueryRing queries each node of a ring and stores the results in r.
 func QueryRing(ctx context.Context, h *host.Host, r *health.Ring) {
+	queryRing(ctx, h, r, health.PackedQuery)
+}
+
+// queryRingUncached is like QueryRing, but makes the nodes read all their ballots files, as a repair of voters requires.
+func queryRingUncached(ctx context.Context, h *host.Host, r *health.Ring) { queryRing(ctx, h, r, "") }
+
+func queryRing(ctx context.Context, h *host.Host, r *health.Ring, query string) {
 	client := backend.New(h.NodeNet(), backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout})
 	defer client.Close()
-	r.Survey(func() { queryNodes(ctx, h, client, r) })
+	r.Survey(func() { queryNodes(ctx, h, client, r, query) })
 	findGoodCopies(ctx, client, r)
 }
 
-func queryNodes(ctx context.Context, h *host.Host, client *backend.Client, r *health.Ring) {
+func queryNodes(ctx context.Context, h *host.Host, client *backend.Client, r *health.Ring, query string) {
 	var nodes []string
 	devicesByNode := map[string][]*ring.Device{}
 	for _, d := range r.Ring.Devices() {
@@ -80,8 +87,11 @@ func queryNodes(ctx context.Context, h *host.Host, client *backend.Client, r *he
 	g.SetLimit(concurrency)
 	for i, addr := range nodes {
 		g.Go(func() error {
-			errs[i] = queryStatus(ctx, client, addr, r.Name, &responses[i])
+			errs[i] = queryStatus(ctx, client, addr, r.Name, query, &responses[i])
 			responses[i].Shift(float64(h.Clock.Now().UnixMicro()) / 1e6)
+			if errs[i] == nil {
+				errs[i] = responses[i].Unpack()
+			}
 			return nil
 		})
 	}
@@ -105,12 +115,12 @@ func queryNodes(ctx context.Context, h *host.Host, client *backend.Client, r *he
 }
 
 // queryStatus is queryNode, but gives up as soon as the node does not respond to a probe.
-func queryStatus(ctx context.Context, client *backend.Client, addr, ringName string, status *health.NodeStatus) error {
+func queryStatus(ctx context.Context, client *backend.Client, addr, ringName, query string, status *health.NodeStatus) error {
 	g, ctx := errgroup.WithContext(ctx)
 	probing, stop := context.WithCancel(ctx)
 	g.Go(func() error {
 		defer stop()
-		return queryNode(ctx, client, addr, ringName, status)
+		return queryNode(ctx, client, addr, ringName, query, status)
 	})
 	g.Go(func() error {
 		for host.Sleep(probing, probeInterval) == nil {
@@ -131,10 +141,10 @@ func queryStatus(ctx context.Context, client *backend.Client, addr, ringName str
 func noResponse(err error) error { return fmt.Errorf("the node does not respond: %w", rootCause(err)) }
 
 // queryNode fetches one recon resource from a node. Its errors are worded for operators.
-func queryNode(ctx context.Context, client *backend.Client, addr, resource string, result any) error {
+func queryNode(ctx context.Context, client *backend.Client, addr, resource, query string, result any) error {
 	h := http.Header{}
 	h.Set("User-Agent", userAgent)
-	resp, err := client.Do(ctx, &backend.Request{Method: http.MethodGet, Addr: addr, Path: "/recon/whole/" + resource, Header: h})
+	resp, err := client.Do(ctx, &backend.Request{Method: http.MethodGet, Addr: addr, Path: "/recon/whole/" + resource, RawQuery: query, Header: h})
 	if err != nil {
 		return noResponse(err)
 	}

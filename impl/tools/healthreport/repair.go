@@ -37,7 +37,7 @@ type repair struct {
 func (r *repair) run(ctx context.Context) {
 	r.client, r.refused = backend.New(r.host.NodeNet(), backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout}), map[string][]uint32{}
 	defer r.client.Close()
-	QueryRing(ctx, r.host, &r.status)
+	queryRingUncached(ctx, r.host, &r.status)
 	var chosen []uint32
 	for p := range uint32(r.status.Ring.Partitions()) {
 		if r.wants(p) {
@@ -135,7 +135,7 @@ func (r *repair) begin(ctx context.Context, partitions []uint32) []uint32 {
 	})
 	// A former voter may have acknowledged a write until it was reset. And devices respond at different times, so
 	// a configuration that was created meanwhile can appear to have no quorum.
-	QueryRing(ctx, r.host, &r.status)
+	queryRingUncached(ctx, r.host, &r.status)
 	return r.whereSafe(partitions, func(p uint32) error {
 		if !r.wants(p) {
 			return nil

@@ -28,7 +28,7 @@ func findGoodCopies(ctx context.Context, client *backend.Client, r *health.Ring)
 	for _, addr := range slices.Sorted(maps.Keys(queries)) {
 		for hashes := range slices.Chunk(slices.Sorted(maps.Keys(queries[addr])), health.MaxHashes) {
 			timestamps := map[string]map[string]string{}
-			err := queryNode(ctx, client, addr, r.Name+"/"+strings.Join(hashes, ","), &timestamps)
+			err := queryNode(ctx, client, addr, r.Name+"/"+strings.Join(hashes, ","), "", &timestamps)
 			for _, hash := range hashes {
 				for _, d := range queries[addr][hash] {
 					if at, has := timestamps[d.Device][hash]; has && replaces(r, hash, at) {
