@@ -234,6 +234,11 @@ func (c *Cluster) MountDisk(node int, device string, size int64) string {
 	return at
 }
 
+// DataDisk returns the disk that is mounted as a device of the i-th node.
+func (c *Cluster) DataDisk(node int, device string) *disk.Disk {
+	return c.nodes[node].disks.Disk(path.Join(devicesDir, device))
+}
+
 // DestroyDisk unmounts a device of the i-th node for good.
 func (c *Cluster) DestroyDisk(node int, device string) {
 	c.nodes[node].disks.Unmount(path.Join(devicesDir, device))

@@ -19,5 +19,9 @@ func managedBugs() []Mutant {
 		foundWith("managed", "change=join", "managed-step-ignores-health", "the reconciler takes a step while replicas are still being copied", "managed/unsettled",
 			Edit{"impl/cluster/reconcile/settled.go", "; !report.Healthy {", "; !report.Healthy && r.Name == \"\" {"},
 			Edit{"impl/cluster/reconcile/settled.go", "return firstFailure(r.VoterFindings(voting))", "return nil"}),
+		foundWith("managed", "change=maintenance", "managed-repair-ignores-maintenance", "self-repair rebuilds the data of a machine that is in maintenance", "managed/self-repair",
+			Edit{"impl/cluster/reconcile/repair.go", "if sel.Node.Maintenance {", "if sel.Node.Maintenance && sel.Disk != nil {"}),
+		foundWith("managed", "change=broken-disk", "managed-repair-ignores-disks", "self-repair overlooks a dead disk in a machine that responds", "managed/self-repair",
+			Edit{"impl/cluster/reconcile/watch.go", "!responds || r.Disks[d.Name].Problem != \"\"", "!responds || r.Problem != \"\" && d.Out"}),
 	}
 }

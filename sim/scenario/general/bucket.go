@@ -38,8 +38,9 @@ type bucket struct {
 	// unqueued holds the keys of failed uploads whose expiry time may be missing from the expirer's queue.
 	// With erasure coding, the nodes that have stored one may not be those that were to update the queue.
 	unqueued    []string
-	failedWrite bool // a write has had no definite outcome
-	used        bool // a request has been sent
+	failedWrite bool          // a write has had no definite outcome
+	lastFailure time.Duration // of the last such write
+	used        bool          // a request has been sent
 	// disrupted reports that a request has met more than the loss of one node, after which later ones may fail; see checkAvailability.
 	disrupted bool
 	// repeatsWrites reports that the rings change, so that a write may fail once while a node is down.

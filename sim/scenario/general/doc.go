@@ -27,7 +27,8 @@
 //   - cases, in small cases: races, pairwise, requests, nodes, operator, tools, or iam (only that workload, on a managed cluster).
 //   - deployment, in small cases: manual (a cluster with drawn options), single-node or managed.
 //   - change, in a managed cluster: the operator's first, which is join, add-disk, set-weight, drain, remove,
-//     replace, lock-out, neglect (left to self-repair), recover, restore, add-policy or set.
+//     replace, lock-out, neglect and broken-disk (left to self-repair), maintenance, grow (from one disk),
+//     power, power-neglect (both at once), recover, restore, add-policy or set.
 //   - operator, in long runs: none, disk, ring, sharding, rotation, relink, policy, account,
 //     keystone, or voters.
 //   - outages, in long runs: nodes, absence (one long outage), blackouts (of all nodes), or space

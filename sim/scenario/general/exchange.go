@@ -87,7 +87,7 @@ func (e *exchange) impact(machines reference.Health) (health reference.Health, i
 		health = max(health, reference.Impaired)
 	}
 	voterLost := r.lostVoter.Load() && e.bucket.generator.cfg.Strong && (health > machines || !r.losesReplica())
-	if health == reference.Impaired && voterLost {
+	if health == reference.Impaired && voterLost || health > machines && r.operator != nil && r.operator.LacksRedundancy() {
 		health = reference.Degraded
 	}
 	return health, interrupted
@@ -145,7 +145,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 // noteFailedWrite records the rows that a write without a definite outcome may have left out for good.
 func (e *exchange) noteFailedWrite(rec *reference.Record, killed bool) {
 	b, coded := e.bucket, e.bucket.generator.cfg.Coded
-	b.failedWrite = true
+	b.failedWrite, b.lastFailure = true, b.run.world.Now()
 	unlisted := rec.Health == reference.Degraded && (killed || coded || e.lostRow()) || b.run.losesUnlisted()
 	if unlisted && rec.Setting == "" && rec.Kind != reference.CreateBucket {
 		b.failedOnMajority = append(b.failedOnMajority, rec.Key)

@@ -203,6 +203,9 @@ func (b *bucket) revisit(ctx context.Context) {
 // readBackManaged reads the buckets of a managed cluster that is healthy.
 func (r *run) readBackManaged(ctx context.Context) {
 	time.Sleep(suppressionTime)
+	for _, b := range r.buckets {
+		time.Sleep(b.convergesAt() - r.world.Now())
+	}
 	r.mode = budget
 	for _, b := range r.buckets {
 		b.readObjects(ctx)
@@ -210,6 +213,22 @@ func (r *run) readBackManaged(ctx context.Context) {
 		b.checkRegisters()
 	}
 	r.retire()
+}
+
+// With their defaults, the daemons complete a failed write within these times. Replicators may have just begun a pass, and the
+// object-expirer finishes a write to a versioned key in its first pass after that has become due.
+const replicationTime, collectorTime = 70 * time.Second, 10*time.Minute + 30*time.Second
+
+// convergesAt returns when the daemons of a healthy cluster have completed the bucket's failed writes.
+func (b *bucket) convergesAt() time.Duration {
+	isVersioned := func(s *reference.Bucket) bool { return s.Versioning != "" }
+	switch {
+	case !b.failedWrite || b.unchecked:
+		return 0
+	case b.disrupted && slices.ContainsFunc(b.checker.States(), isVersioned): // it may have failed after its commit
+		return b.lastFailure + collectorTime
+	}
+	return b.lastFailure + replicationTime
 }
 
 // compareConsole downloads an object through the console.

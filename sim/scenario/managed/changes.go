@@ -28,6 +28,7 @@ type change struct {
 func allChanges() []*change {
 	return []*change{
 		{name: "join", begin: (*Operator).addMachines, weight: 3},
+		{name: "grow", begin: (*Operator).grow, weight: 2},
 		{name: "add-disk", begin: (*Operator).addDisk, weight: 1},
 		{name: "set-weight", begin: (*Operator).setWeight, weight: 1, machines: 4},
 		{name: "drain", begin: (*Operator).drain, weight: 1, machines: 4, shrinks: true},
@@ -35,6 +36,10 @@ func allChanges() []*change {
 		{name: "replace", begin: (*Operator).replaceDisk, weight: 1, losesReplica: true},
 		{name: "lock-out", begin: (*Operator).lockOut, weight: 1, losesReplica: true},
 		{name: "neglect", begin: (*Operator).neglect, weight: 2, machines: 4, shrinks: true, losesReplica: true},
+		{name: "broken-disk", begin: (*Operator).breakDisk, weight: 1, machines: 4, shrinks: true, losesReplica: true},
+		{name: "maintenance", begin: (*Operator).maintain, weight: 1, machines: 4, losesReplica: true, quick: true},
+		{name: "power", begin: (*Operator).raisePower, weight: 2},
+		{name: "power-neglect", begin: (*Operator).neglectDuringIncrease, weight: 1, machines: 4, shrinks: true, losesReplica: true},
 		{name: "recover", begin: (*Operator).recoverQuorum, weight: 2, losesReplica: true},
 		{name: "restore", begin: (*Operator).restore, weight: 1, losesReplica: true, quick: true},
 		{name: "add-policy", begin: (*Operator).addPolicy, weight: 2, machines: 4, quick: true},

@@ -52,6 +52,7 @@ func (o *Operator) awaitConvergence(ctx context.Context, rng *rand.Rand, repair 
 func (o *Operator) resumeService() {
 	o.note("the cluster is healthy")
 	o.checkWeights()
+	o.checkPower()
 	for _, end := range o.outages {
 		end()
 	}

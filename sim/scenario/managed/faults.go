@@ -27,7 +27,7 @@ const (
 // beginOutage tells the clients that a machine fails, or a majority if that is nil.
 func (o *Operator) beginOutage(kind string, m *machine) (end func()) {
 	name := ""
-	if m != nil {
+	if m != nil && !o.needs(m) {
 		name = m.name
 	}
 	o.clients.CountFault(kind)
@@ -55,7 +55,10 @@ func (o *Operator) boot(m *machine) {
 // disturbMachines may let a machine fail in the first seconds of a change, and after each of its steps. The reconciler takes
 // those only in a healthy cluster, so no two faults add up. One that lasts until the change is complete is the last.
 func (o *Operator) disturbMachines(ctx context.Context, name string) {
-	const maxFaults = 3
+	maxFaults := 3
+	if o.founder != nil {
+		maxFaults++ // for the step that only the account ring takes
+	}
 	rings := o.history.latest().RingsVersion
 	for n := 0; n < maxFaults && len(o.outages) == 0; n++ {
 		part := fmt.Sprintf("%s, fault %d of a machine", name, n+1)
@@ -93,7 +96,11 @@ func (o *Operator) disturbMachine(ctx context.Context, rng *rand.Rand) {
 	if m == nil || o.failed() {
 		return
 	}
-	switch kind := pick(rng, "kill", "kill", "kill", "power-cut", "crash-point", "pause", "pause", "machine-lost", "machine-lost", "restore", "reinstall", "blackout", "lost-renames"); kind {
+	kinds := []string{"kill", "kill", "kill", "power-cut", "crash-point", "pause", "pause", "blackout"}
+	if m != o.founder {
+		kinds = append(kinds, "machine-lost", "machine-lost", "restore", "reinstall", "lost-renames")
+	}
+	switch kind := pick(rng, kinds...); kind {
 	case "blackout":
 		o.blackout(mode, lasts/10)
 	case "lost-renames":
@@ -186,8 +193,9 @@ func (o *Operator) loseRenames(ctx context.Context, m *machine) {
 	}
 }
 
+// takeSnapshots takes none of an agent that is alone. Restored later, that would have nobody to ask for the newer documents.
 func (o *Operator) takeSnapshots(rng *rand.Rand) {
-	for _, m := range o.running() {
+	for _, m := range o.selected(func(m *machine) bool { return !m.down && o.isMember(m) && m != o.founder }) {
 		d := o.cluster.SystemDisk(m.index).Snapshot(pick(rng, disk.KeepAll, disk.DropUnsynced))
 		m.snapshots = append(m.snapshots, snapshot{d, m.identity, o.savedVersion(m)})
 	}

@@ -116,7 +116,9 @@ func (o *Operator) changeRings(doc *document) {
 		if err != nil {
 			panic(fmt.Sprint("a committed document cannot be used: ", err))
 		}
-		if before := h.rings[spec.Name]; before != nil && !before.Equal(after) {
+		if before := h.rings[spec.Name]; before != nil && isPowerStep(before, after) {
+			o.checkPowerStep(spec, before, after)
+		} else if before != nil && !before.Equal(after) {
 			o.checkStep(spec, before, after)
 			h.moving[spec.Name] = o.itemsToMove(spec, before, after)
 		}
@@ -153,17 +155,21 @@ func (o *Operator) checkStep(spec cluster.Ring, before, after *ring.Ring) {
 	if rebuilds && !slices.ContainsFunc(doc.Disks(), isGivenUp) {
 		o.checkSpread(step, before, after)
 	}
+	if o.checkTiming(step, spec, before); !rebuilds {
+		o.checkMoved(spec.Name, step)
+	}
+}
+
+// checkTiming checks that all machines have the ring before a step, and that the reconciler is not paused.
+func (o *Operator) checkTiming(step string, spec cluster.Ring, before *ring.Ring) {
 	for _, m := range o.running() {
 		// A machine that has lost its system disk may have done so after the reconciler has asked it.
 		if m.serving && !o.node(m).Out && !o.hasRing(m, spec.Name, before) {
 			o.fail("stale ring", "%s comes before %s has the previous ring", step, m.name)
 		}
 	}
-	if doc.Paused {
+	if o.history.latest().Paused {
 		o.fail("paused", "%s comes while the reconciler is paused", step)
-	}
-	if !rebuilds {
-		o.checkMoved(spec.Name, step)
 	}
 }
 
@@ -177,18 +183,22 @@ func (o *Operator) checkMoved(name, event string) {
 	delete(o.history.moving, name)
 }
 
-// itemsToMove returns the items that the new primaries of a ring must get, because all old ones have them.
-func (o *Operator) itemsToMove(spec cluster.Ring, before, after *ring.Ring) (items []item) {
+func dataDirOf(spec cluster.Ring) string {
 	dataDir := string(health.Objects) + "s"
 	if kind, policy := spec.Server(); kind != health.Objects {
 		dataDir = string(kind) + "s"
 	} else if policy > 0 {
 		dataDir = fmt.Sprint(dataDir, "-", policy)
 	}
+	return dataDir
+}
+
+// itemsToMove returns the items that the new primaries of a ring must get, because all old ones have them.
+func (o *Operator) itemsToMove(spec cluster.Ring, before, after *ring.Ring) (items []item) {
 	for part := range uint32(before.Partitions()) {
 		old := before.Primaries(part)
-		for _, dir := range o.itemsOf(old[0], fmt.Sprint(dataDir, "/", part)) {
-			if slices.ContainsFunc(old, func(d *ring.Device) bool { return !o.has(item{d, dir}) }) {
+		for _, dir := range o.itemsOf(old[0], fmt.Sprint(dataDirOf(spec), "/", part)) {
+			if homeOf(dir, before) != dir || slices.ContainsFunc(old, func(d *ring.Device) bool { return !o.has(item{d, dir}) }) {
 				continue
 			}
 			for _, d := range after.Primaries(part) {

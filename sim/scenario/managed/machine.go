@@ -152,7 +152,8 @@ func (o *Operator) active() []*machine {
 }
 
 // neededMachines returns the number of machines with which every ring survives the loss of one.
-func (o *Operator) neededMachines() (n int) {
+func (o *Operator) neededMachines() int {
+	n := cluster.DefaultReplicas
 	for _, r := range o.history.latest().Rings {
 		n = max(n, r.Replicas)
 	}

@@ -14,8 +14,10 @@
 //   - managed/two replicas, managed/stale ring, managed/paused, managed/unsettled: A step of a ring has moved two replicas of
 //     a partition, or has come before all machines had the last ring, during a pause, or before the data had followed.
 //   - managed/convergence: The cluster does not become healthy, match its spec or renew its certificates.
-//   - managed/self-repair: The reconciler has not marked a dead machine or disk as out, has marked one that works, or has left a
-//     partition on fewer machines.
+//   - managed/self-repair: The reconciler has not marked a dead machine or disk as out, has marked one that works or is in
+//     maintenance, or has left a partition on fewer machines.
+//   - managed/power: A partition power increase has moved a partition, has come before a device had relinked, or has left an object
+//     in the wrong partition.
 //   - managed/locked out: An agent responds to a machine that has been removed.
 //   - managed/usage, managed/init: A command line is invalid, or the cluster cannot be created.
 package managed
@@ -65,6 +67,10 @@ type Operator struct {
 	policies []layout.Policy
 	// outages holds the functions that end the outages which last until the cluster is healthy.
 	outages []func()
+	// founder is the machine that has the only replica, until the cluster has grown.
+	founder *machine
+	// accountsGrownAt is when the account ring of that cluster has got its third replica.
+	accountsGrownAt time.Duration
 	// givingUp reports that the operator gives up the data of most machines.
 	givingUp bool
 	// agentsDisturbedUntil is the end of the last fault of agents that has begun.
@@ -96,6 +102,9 @@ func (o *Operator) Found(ctx context.Context, c *cluster.Cluster, settings [][]s
 		}
 	}
 	first, size := o.machines[0], max(o.changes[0].machines, pick(rng, 3, 3, 4))
+	if o.changes[0].name == "grow" {
+		o.founder, size = first, 1
+	}
 	o.require(ctx, first, fmt.Sprint("init --address ", first.ip, " --machines ", size, " --part-power ", pick(rng, 2, 2, 3), o.drivesToJoin(first)))
 	o.require(ctx, first, fmt.Sprint("resume --step-interval ", stepInterval))
 	for _, args := range settings {
@@ -181,6 +190,7 @@ func (o *Operator) play(ctx context.Context, name string, c *change) {
 	waiting = false
 	o.unlocked(repairs.Wait)
 	o.awaitHealth(ctx, rng)
+	o.founder = nil
 	o.dismiss(ctx)
 }
 

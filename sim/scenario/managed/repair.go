@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
+	"apus/impl/host"
 	"apus/impl/ring"
 	simcluster "apus/sim/cluster"
 	"apus/sim/disk"
@@ -20,15 +21,21 @@ const markBound = 6 * time.Minute
 
 // neglect lets something fail for longer than the grace period of self-repair, while the operator does nothing about it.
 func (o *Operator) neglect(ctx context.Context, rng *rand.Rand) {
-	o.insistOn(ctx, rng, "self-repair on", "self-repair on --after 1m")
-	o.spawn(&o.tasks, func() {
-		m := pick(rng, o.active()...)
+	o.withShortGrace(ctx, rng, func(m *machine) {
 		for range pick(rng, 0, 0, 2) { // it flaps
 			o.withdraw(m)
 			o.interrupt(ctx, m, "power-cut", disk.RandomSubset, between(rng, 20*time.Second, 50*time.Second), 0)
 			o.sleep(between(rng, time.Second, 20*time.Second))
 		}
 		pick(rng, o.neglectMachine, o.neglectMachine, o.neglectTwoMachines, o.neglectDisk, o.neglectAgent, o.neglectLink)(ctx, rng, m)
+	})
+}
+
+// withShortGrace starts a task that lets any machine fail while the grace period is a minute.
+func (o *Operator) withShortGrace(ctx context.Context, rng *rand.Rand, fail func(*machine)) {
+	o.insistOn(ctx, rng, "self-repair on", "self-repair on --after 1m")
+	o.spawn(&o.tasks, func() {
+		fail(pick(rng, o.active()...))
 		o.insistOn(ctx, rng, "self-repair on", "self-repair on")
 	})
 }
@@ -97,6 +104,35 @@ func (o *Operator) neglectDisk(ctx context.Context, rng *rand.Rand, m *machine) 
 	o.format(rng, m, d)
 }
 
+// breakDisk is like neglectDisk, but the disk stays mounted and can still be read.
+func (o *Operator) breakDisk(ctx context.Context, rng *rand.Rand) {
+	o.withShortGrace(ctx, rng, func(m *machine) {
+		d, err := pick(rng, o.usedDrives(m)...), pick(rng, host.ErrReadOnly, host.ErrIO)
+		o.outages = append(o.outages, o.beginOutage("disk-wipe", m))
+		o.note("every write to %s:%s fails: %v", m.name, d.name, err)
+		o.cluster.DataDisk(m.index, d.name).SetRule("broken", disk.Rule{Ops: disk.OpPersistent, Err: err})
+		d.destroyed = true
+		o.history.forgetItems()
+		o.awaitRepair(ctx, m)
+		o.sleep(between(rng, 0, 2*time.Minute))
+		o.format(rng, m, d)
+	})
+}
+
+// maintain turns a machine off for longer than the grace period, after "maintenance".
+func (o *Operator) maintain(ctx context.Context, rng *rand.Rand) {
+	o.withShortGrace(ctx, rng, func(m *machine) {
+		o.insistOn(ctx, rng, "maintenance "+m.name, "maintenance "+m.name)
+		o.interrupt(ctx, m, "power-cut", disk.RandomSubset, between(rng, 2*time.Minute, 3*time.Minute), 0)
+		for end := o.world.Elapsed() + rejoinBound; o.node(m).Maintenance && !o.failed(); {
+			if o.world.Elapsed() > end {
+				o.fail("self-repair", "the maintenance of %s cannot be ended", m.name)
+			}
+			o.insistOn(ctx, rng, "maintenance --end "+m.name, "maintenance --end "+m.name)
+		}
+	})
+}
+
 // neglectAgent stops an agent, while its servers work.
 func (o *Operator) neglectAgent(_ context.Context, _ *rand.Rand, m *machine) {
 	o.clients.CountFault("agent-kill")
@@ -136,11 +172,15 @@ func (o *Operator) hasFailed(m *machine, d *cluster.Disk) bool {
 	return slices.ContainsFunc(m.drives, func(own *drive) bool { return own.name == d.Name && own.destroyed })
 }
 
-// checkMarks checks that self-repair marks nothing as out that works.
+// checkMarks checks that self-repair marks nothing as out that works, or is in maintenance.
 func (o *Operator) checkMarks(doc *document) {
 	for _, sel := range doc.Disks() {
 		before, err := o.history.latest().Select(sel.String())
-		if o.checks++; err == nil && sel.IsOut() && !before.IsOut() && !o.hasFailed(o.machineAt(sel.Node.IP), sel.Disk) {
+		switch o.checks++; {
+		case err != nil, !sel.IsOut(), before.IsOut():
+		case before.Node.Maintenance:
+			o.fail("self-repair", "version %d marks %s as out, which is in maintenance", doc.Version, sel)
+		case !o.hasFailed(o.machineAt(sel.Node.IP), sel.Disk):
 			o.fail("self-repair", "version %d marks %s as out, which works", doc.Version, sel)
 		}
 	}
