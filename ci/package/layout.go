@@ -13,6 +13,7 @@ import (
 
 	"apus/ci/package/samples"
 	"apus/cmd/filterhost"
+	"apus/docs/monitoring"
 )
 
 // layout holds the installation paths. All except root, bin and sim are interpreted under
@@ -31,7 +32,7 @@ func (l *layout) install() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(l.installLinks(commands), l.writeSamples(), l.writeUnits(), l.installFilterHost()); err != nil {
+	if err := errors.Join(l.installLinks(commands), l.writeSamples(), l.writeMonitoring(), l.writeUnits(), l.installFilterHost()); err != nil {
 		return err
 	}
 	for name, text := range systemFiles(l.etc()) {
@@ -181,6 +182,11 @@ func (l *layout) writeSamples() error {
 		}
 	}
 	return nil
+}
+
+func (l *layout) writeMonitoring() error {
+	dir := filepath.Join(l.prefix, "share/apus/monitoring")
+	return errors.Join(l.write(filepath.Join(dir, "alerts.yml"), monitoring.Alerts), l.write(filepath.Join(dir, "dashboard.json"), monitoring.Dashboard))
 }
 
 func (l *layout) writeUnits() error {

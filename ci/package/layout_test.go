@@ -35,6 +35,7 @@ func TestInstall(t *testing.T) {
 		"bin/apus", "bin/apus-conform", "bin/apus-sim", "bin/swift-object-server", "bin/swift-ring-builder", "lib/systemd/system/swift-object.target",
 		"lib/sysusers.d/apus.conf", "lib/tmpfiles.d/apus.conf", "etc/logrotate.d/apus", "share/man/man1/apus-aio.1.gz",
 		"share/man/man1/swift-ring-builder.1.gz", "share/bash-completion/completions/apus", "share/apus/samples/proxy-server.conf",
+		"share/apus/monitoring/alerts.yml",
 		"bin/apus-filter-host", "lib/systemd/system/apus-filter-host.service", "lib/systemd/system/apus-agent.service", "lib/systemd/system/apus-node.service",
 	} {
 		require.FileExists(t, filepath.Join(root, "opt/apus", name))

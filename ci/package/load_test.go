@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"apus/conformance/s3"
 	"apus/conformance/target"
@@ -75,7 +76,7 @@ func content(name string) string { return strings.Repeat(name+"\n", 100) }
 
 func (l *load) write(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
-		name := fmt.Sprintf("kept-%05d", i)
+		name := fmt.Sprintf("kept-%s-%05d", l.through[0].name, i)
 		if _, err := l.request(l.through[i%len(l.through)], "PUT", "/"+name, content(name)); err == nil {
 			l.acknowledged = append(l.acknowledged, name)
 		} else {
@@ -157,14 +158,22 @@ func (l *load) verify() {
 // readBack checks that every acknowledged object is readable and listed.
 func (l *load) readBack() {
 	require.NotEmpty(l.t, l.acknowledged)
+	var readers errgroup.Group
+	readers.SetLimit(16) // a read can wait for a silent machine
+	for i, name := range l.acknowledged {
+		readers.Go(func() error {
+			if got, err := l.request(l.through[i%len(l.through)], "GET", "/"+name, ""); err != nil || got != content(name) {
+				return fmt.Errorf("%s has the content %.40q, and the error %v", name, got, err)
+			}
+			return nil
+		})
+	}
+	require.NoError(l.t, readers.Wait())
 	listing := ""
 	for i, name := range l.acknowledged {
-		m := l.through[i%len(l.through)]
-		got, err := l.request(m, "GET", "/"+name, "")
-		require.NoError(l.t, err, name)
-		require.Equal(l.t, content(name), got)
 		if key := "<Key>" + name + "</Key>"; !strings.Contains(listing, key) { // the next page begins with it
-			listing, err = l.request(m, "GET", "?marker="+name[:len(name)-1], "")
+			var err error
+			listing, err = l.request(l.through[i%len(l.through)], "GET", "?marker="+name[:len(name)-1], "")
 			require.NoError(l.t, err)
 			require.True(l.t, strings.Contains(listing, key), "%s is not listed", name)
 		}
