@@ -38,7 +38,8 @@ func (s *Spec) IsStrong(r Ring) bool {
 
 // isGrowing reports whether a builder is between one replica on one disk and three.
 func isGrowing(b *builder.Builder) bool {
-	return b.Replicas() == 2 && len(b.Devices()) >= caspaxos.MinGroup && len(slices.Compact(slices.Clone(b.Row(0)))) == 1
+	_, hasFirst := b.FirstDevice()
+	return hasFirst && b.Replicas() == 2 && len(b.Devices()) >= caspaxos.MinGroup
 }
 
 // takesDisk reports whether a new disk gets a weight in a ring.

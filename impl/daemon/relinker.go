@@ -28,7 +28,7 @@ func (p *buildEnv) followRelinkOrders(ctx context.Context) (stop func()) {
 
 // isManaged reports whether the node may have an agent, which keeps its state next to the rings.
 func (p *buildEnv) isManaged() bool {
-	_, err := p.host.FS.Stat(path.Join(p.swiftDir, "cluster"))
+	_, err := p.host.FS.Stat(path.Join(p.swiftDir, relinker.AgentDir))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 

@@ -53,19 +53,12 @@ var ErrVoters = errors.New("needs a whole number of replicas, at least 3, or a s
 // device is never replaced, and has the first of two replicas while it grows.
 func (p *Policy) checkVoters(r *ring.Ring) error {
 	n := r.ReplicaCount()
-	if n >= 3 && n == math.Trunc(n) || n == 2 && hasFirstReplicaOnOneDevice(r) || n == 1 && len(r.Devices()) == 1 {
+	isGroup := n >= 3 && n == math.Trunc(n)
+	isGrowing := n == 2 && r.HasOneFirstDevice()
+	isSingle := n == 1 && len(r.Devices()) == 1
+	if isGroup || isGrowing || isSingle {
 		return nil
 	}
 	return fmt.Errorf("ring has %g replicas, but the strong consistency of policy %s %w; "+
 		"fix it with swift-ring-builder set_replicas, or remove consistency = strong", n, p.Name, ErrVoters)
-}
-
-func hasFirstReplicaOnOneDevice(r *ring.Ring) bool {
-	first := r.Assigned(0, 0)
-	for part := range uint32(r.Partitions()) {
-		if r.Assigned(0, part) != first {
-			return false
-		}
-	}
-	return true
 }

@@ -83,6 +83,7 @@ type Ring struct {
 	format    int       // version of the file it was read from, or 0
 	info      Info
 	assigned  tierCounts
+	oneFirst  bool // see HasOneFirstDevice
 }
 
 // New creates a ring from an assignment: rows[replica][partition] is a device id or NoDevice.
@@ -107,9 +108,15 @@ func NewWide(devs []*Device, partPower uint, rows [][]uint32) *Ring {
 
 func newRing(devs []*Device, partPower uint, idBytes int, rows []row) *Ring {
 	r := &Ring{partShift: 32 - partPower, devs: devs, rows: rows, idBytes: idBytes}
-	r.assigned = r.countTiers()
+	r.assigned, r.oneFirst = r.countTiers(), len(rows) > 0
+	for part := 1; r.oneFirst && part < rows[0].len(); part++ {
+		r.oneFirst = rows[0].at(part) == rows[0].at(0)
+	}
 	return r
 }
+
+// HasOneFirstDevice reports whether one device has the first replica of every partition, as in a ring that has grown from that device.
+func (r *Ring) HasOneFirstDevice() bool { return r.oneFirst }
 
 // IDBytes returns the size of a device id in the assignment: 2 or 4.
 func (r *Ring) IDBytes() int { return r.idBytes }

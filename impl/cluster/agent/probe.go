@@ -31,6 +31,10 @@ type finding struct {
 	begun *host.Stopwatch
 }
 
+func (f finding) isRunning() bool { return f.begun != nil }
+
+func (f finding) isOld() bool { return f.age == nil || f.age.Elapsed() >= probeInterval }
+
 // faultOf returns why a mounted disk is broken, or nil. A sync can take seconds on a busy disk, and can hang, so the probe runs in
 // the background and a later call returns its result. A disk that has failed, or is out, is probed again at once.
 func (a *Agent) faultOf(s *cluster.Spec, dir string, isOut bool) error {
@@ -39,7 +43,7 @@ func (a *Agent) faultOf(s *cluster.Spec, dir string, isOut bool) error {
 		return stored.(finding)
 	}
 	last := load()
-	if urgent := last.fault != nil || isOut; last.begun == nil && (urgent || last.age == nil || last.age.Elapsed() >= probeInterval) {
+	if urgent := last.fault != nil || isOut; !last.isRunning() && (urgent || last.isOld()) {
 		last.begun = new(host.StartStopwatch())
 		a.findings.Store(dir, last)
 		a.probes.Forget(dir) // the last probe has stored its finding, but may not have returned
@@ -59,7 +63,8 @@ func (a *Agent) faultOf(s *cluster.Spec, dir string, isOut bool) error {
 			last = load()
 		}
 	}
-	if last.begun != nil && (last.begun.Elapsed() >= probeTimeout || isOut && last.age == nil) {
+	unproven := isOut && last.age == nil // no probe has shown that it works again
+	if last.isRunning() && (unproven || last.begun.Elapsed() >= probeTimeout) {
 		return fmt.Errorf("%s has not completed a write within %v", dir, last.begun.Elapsed().Round(time.Second))
 	}
 	return last.fault

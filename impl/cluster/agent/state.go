@@ -23,7 +23,7 @@ type Dir string
 
 // The agent's files, relative to its Dir.
 const (
-	StateDir     = "cluster"
+	StateDir     = relinker.AgentDir
 	TLSDir       = "tls"
 	identityFile = StateDir + "/node.json" // written last, so that a node has all files or is none
 	documentFile = StateDir + "/document.json"

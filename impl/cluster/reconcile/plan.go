@@ -203,10 +203,14 @@ type placement struct {
 	rows    [][]int
 	devices []builder.Device // by ID
 	lost    []bool           // by ID; nil if no device has failed
+	// first is the device that has the first replica of every partition, if hasFirst is set.
+	first    int
+	hasFirst bool
 }
 
 func placementOf(b *builder.Builder) placement {
 	p := placement{rows: rows(b), devices: make([]builder.Device, b.DevSlots())}
+	p.first, p.hasFirst = b.FirstDevice()
 	for _, d := range b.Devices() {
 		p.devices[d.ID] = d
 	}

@@ -54,9 +54,8 @@ func (r *ringState) mayHaveSoleVoter() bool {
 // soleVoter returns the ID of the device that may be the only voter in some partitions. It has the first replica of all of them,
 // which no step moves before the others vote.
 func (r *ringState) soleVoter(p placement) (id int, ok bool) {
-	first := p.rows[0]
 	grows := len(p.rows) < caspaxos.MinGroup || r.converging
-	return first[0], r.strong && grows && !slices.ContainsFunc(first, func(id int) bool { return id != first[0] })
+	return p.first, r.strong && grows && p.hasFirst
 }
 
 // accountsFirst leaves out the rings that are to get their second replica, until the account ring has it. With two replicas, a proxy needs

@@ -89,7 +89,13 @@ func (v *Votes) HasQuorum() bool {
 // voters. Callers must therefore query again before they give up.
 func (v *Votes) Stuck() bool {
 	latest := v.Latest()
-	return len(v.Responses) == len(v.IDs) && latest != nil && latest.Ring <= v.Ring && v.NextStep().Op == Wait && !v.awaitsRecruit()
+	switch {
+	case len(v.Responses) != len(v.IDs), latest == nil:
+		return false
+	case latest.Ring > v.Ring: // the caller's ring is outdated
+		return false
+	}
+	return v.NextStep().Op == Wait && !v.awaitsRecruit()
 }
 
 // Latest returns the newest configuration that any device has joined, or nil. Among those of one epoch

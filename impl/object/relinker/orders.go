@@ -21,6 +21,9 @@ import (
 // A ring alone is no reason to begin a step, because other machines may still have the previous one.
 const OrdersFile = "cluster-relink"
 
+// AgentDir is the directory next to the rings in which that agent keeps its state. A node without it gets no orders.
+const AgentDir = "cluster"
+
 // Order asks for a step on some devices. It is void unless the node's ring file has the MD5.
 type Order struct {
 	Policy  int    `json:"policy"`

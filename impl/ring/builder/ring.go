@@ -109,6 +109,19 @@ func (b *Builder) PartsOn(ids []int) map[int]int {
 	return out
 }
 
+// FirstDevice returns the id of the device that has the first replica of every partition, if there is one.
+func (b *Builder) FirstDevice() (id int, ok bool) {
+	if len(b.rows) == 0 || len(b.rows[0]) == 0 || b.rows[0][0] == noDevice {
+		return 0, false
+	}
+	for _, other := range b.rows[0] {
+		if other != b.rows[0][0] {
+			return 0, false
+		}
+	}
+	return int(b.rows[0][0]), true
+}
+
 // Row returns a copy of one replica's device ids by partition, with -1 for no device, or nil
 // if there is no such replica. The last row may be short.
 func (b *Builder) Row(replica int) []int {
