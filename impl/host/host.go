@@ -73,6 +73,24 @@ type Resolver interface {
 	LookupHost(ctx context.Context, name string) ([]string, error)
 }
 
+// AddressLister is an optional interface for a Net that knows the addresses of its machine.
+type AddressLister interface {
+	// Addresses returns the machine's IP addresses.
+	Addresses() ([]string, error)
+}
+
+// LocalDialer is an optional interface for a Net that can tell the listeners of its own process from all others.
+type LocalDialer interface {
+	// DialLocal is like Dial, but returns ErrNotLocal unless the listener belongs to this process.
+	DialLocal(ctx context.Context, addr string) (net.Conn, error)
+	// DialedLocally reports whether c, a connection that this Net accepted, comes from DialLocal. One from
+	// Dial does not, because the process may have opened it to an address that a client has named.
+	DialedLocally(c net.Conn) bool
+}
+
+// ErrNotLocal is returned by DialLocal if the process does not listen on the address.
+var ErrNotLocal = errors.New("the address does not belong to this process")
+
 // ErrAddrInUse is returned by Listen if the address is taken. Test for it with errors.Is.
 var ErrAddrInUse = errors.New("address already in use")
 

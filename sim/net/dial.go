@@ -7,6 +7,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"apus/impl/host"
 )
 
 // synInterval is how long a dialer waits before it retransmits its SYN. Each later wait is
@@ -15,11 +17,39 @@ const synInterval = time.Second
 
 // Dial implements [host.Net].
 func (p *Process) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	d := &dialing{p: p, stack: callers(), addr: addr}
+	return p.dial(ctx, &dialing{p: p, stack: callers(), addr: addr})
+}
+
+// DialLocal implements [host.LocalDialer]. The connection is subject to the same rules as any other.
+func (p *Process) DialLocal(ctx context.Context, addr string) (net.Conn, error) {
+	if !p.listensOn(addr) {
+		return nil, host.ErrNotLocal
+	}
+	return p.dial(ctx, &dialing{p: p, stack: callers(), addr: addr, locally: true})
+}
+
+func (p *Process) listensOn(addr string) bool {
+	p.net.mu.Lock()
+	defer p.net.mu.Unlock()
+	ip, port, err := p.net.resolveLocked(p.machine, addr)
+	l := p.machine.ports[port]
+	return err == nil && ip == p.machine.ip && l != nil && l.proc == p
+}
+
+// DialedLocally implements [host.LocalDialer].
+func (p *Process) DialedLocally(c net.Conn) bool {
+	inner, ok := c.(*Conn)
+	return ok && inner.e.conn.dialedLocally
+}
+
+// Addresses implements [host.AddressLister].
+func (p *Process) Addresses() ([]string, error) { return []string{p.machine.ip}, nil }
+
+func (p *Process) dial(ctx context.Context, d *dialing) (net.Conn, error) {
 	c, err := d.run(ctx)
 	if err != nil {
 		p.net.mu.Lock()
-		p.net.cfg.Trace("net dial failed", p.name, addr, err)
+		p.net.cfg.Trace("net dial failed", p.name, d.addr, err)
 		p.net.mu.Unlock()
 		op := &net.OpError{Op: "dial", Net: "tcp", Err: err}
 		if d.target != nil {
@@ -39,6 +69,8 @@ type dialing struct {
 	to     *machine
 	port   int
 	rng    stream
+	// locally restricts it to the listeners of p.
+	locally bool
 }
 
 // synResult is the outcome of one SYN.
@@ -149,14 +181,14 @@ func (d *dialing) finish(got synResult) (synResult, net.Conn) {
 		return synTimedOut, nil
 	}
 	l := d.to.ports[d.port]
-	if l == nil {
+	if l == nil || d.locally && l.proc != d.p {
 		return synRefused, nil
 	}
 	if len(l.mu.queue) >= n.cfg.Backlog {
 		return synTimedOut, nil
 	}
 	c := n.newConnLocked(d.p, d.p.machine.ephemeralPort(d.p.portTakenLocked), l)
-	c.dialer.stack = d.stack
+	c.dialer.stack, c.dialedLocally = d.stack, d.locally
 	n.cfg.Trace("net connect", c.id, c.dialer.label, c.accept.label)
 	l.mu.queue = append(l.mu.queue, c)
 	signal(l.ready)

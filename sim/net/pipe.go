@@ -11,6 +11,8 @@ type connection struct {
 	opened time.Time
 	dialer end
 	accept end
+	// dialedLocally is set if the connection comes from DialLocal.
+	dialedLocally bool
 }
 
 // markKind is the kind of an arrival: data, FIN or RST.

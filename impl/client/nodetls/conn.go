@@ -13,7 +13,7 @@ import (
 	"apus/impl/host"
 )
 
-// Net returns a network on which all connections use TLS.
+// Net returns a network on which all connections that leave the process use TLS.
 func (id *Identity) Net() host.Net { return secureNet{id} }
 
 type secureNet struct{ id *Identity }
@@ -22,6 +22,11 @@ var _ host.Prober = secureNet{}
 
 // Dial leaves the handshake to the first write. A node that hangs or is busy then meets the same timeout as without TLS.
 func (n secureNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if n.id.local != nil {
+		if c, err := n.id.local.DialLocal(ctx, addr); !errors.Is(err, host.ErrNotLocal) {
+			return c, err
+		}
+	}
 	raw, err := n.id.host.Net.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
@@ -38,8 +43,11 @@ func (n secureNet) Listen(addr string) (net.Listener, error) {
 }
 
 func (n secureNet) Probe(c net.Conn) (quiet func() bool) {
+	if secure, ok := c.(*conn); ok {
+		c = secure.NetConn()
+	}
 	if p, ok := n.id.host.Net.(host.Prober); ok {
-		return p.Probe(c.(*conn).NetConn())
+		return p.Probe(c)
 	}
 	return nil
 }
@@ -113,6 +121,8 @@ func (l *listener) Accept() (net.Conn, error) {
 	raw, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
+	} else if l.id.local != nil && l.id.local.DialedLocally(raw) {
+		return raw, nil
 	}
 	return &serverConn{Conn: raw, listener: l}, nil
 }

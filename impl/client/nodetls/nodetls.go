@@ -5,6 +5,8 @@
 // a former node: it still has its certificate, and in a managed cluster even the key of the CA.
 //
 // The files are read again every few seconds, and before a key is refused. A connection ends once the key of its peer has left the members file.
+//
+// The daemons of one process share their key, so they connect to each other without TLS; see [host.LocalDialer].
 package nodetls
 
 import (
@@ -37,6 +39,7 @@ type Identity struct {
 	own            func() *tls.Certificate
 	admit          func(key string) error
 	client, server *tls.Config
+	local          host.LocalDialer // nil if connections within the process use TLS too
 }
 
 type credentials struct {
@@ -63,7 +66,9 @@ func Load(h *host.Host, cfg config.NodeTLS) (*Identity, error) {
 		}
 		return err
 	}
-	return newIdentity(h, own, admit, verify), nil
+	id := newIdentity(h, own, admit, verify)
+	id.local, _ = h.Net.(host.LocalDialer)
+	return id, nil
 }
 
 // Pinned returns an identity that needs no files. It accepts a peer by the Fingerprint of its key alone, whatever

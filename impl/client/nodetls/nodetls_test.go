@@ -190,6 +190,24 @@ func TestPairsOfModes(t *testing.T) {
 	}
 }
 
+// A process may dial an address that a client has named, so only its connections to nodes are exempt.
+func TestOwnProcessNeedsNoTLS(t *testing.T) {
+	bubble(t, "", func(t *testing.T, w *world) {
+		w.server.install(w.ca.Issue(yesterday)) // any handshake fails
+		w.serve(config.TLSRequire)
+		neighbor := w.node("10.0.0.1")
+		neighbor.attach(config.TLSRequire)
+		for _, n := range []host.Net{w.server.Net, neighbor.Net, neighbor.NodeNet()} {
+			_, err := get(w.dial(n))
+			require.Error(t, err)
+		}
+		require.Zero(t, w.requests.Load())
+		response, err := get(w.dial(w.server.NodeNet()))
+		require.NoError(t, err)
+		require.Contains(t, response, "200 OK")
+	})
+}
+
 // Each flaw is refused by a server in its client, and by a client in its server.
 func TestStrangersGetNothing(t *testing.T) {
 	for reason, spoil := range map[string]func(w *world, stranger, other *node){

@@ -131,7 +131,7 @@ func refuse(c interface {
 }
 
 // dial opens an in-process connection to l, using to as its address.
-func (l *inprocListener) dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+func (l *inprocListener) dial(ctx context.Context, to netip.AddrPort, locally bool) (net.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (l *inprocListener) dial(ctx context.Context, to netip.AddrPort) (net.Conn,
 	}
 	up, down := newStream(), newStream()
 	select {
-	case l.pending <- &inprocConn{in: up, out: down, local: there, remote: here}:
+	case l.pending <- &inprocConn{in: up, out: down, local: there, remote: here, dialedLocally: locally}:
 		if l.listener != nil {
 			_ = l.SetDeadline(time.Unix(1, 0)) // wakes Accept; on a closed listener there is none to wake
 		}
@@ -169,6 +169,7 @@ type inprocConn struct {
 	in, out       *stream
 	local, remote net.Addr
 	abort         atomic.Bool // Close resets the connection
+	dialedLocally bool        // it has been accepted from DialLocal
 }
 
 var (

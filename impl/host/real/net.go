@@ -26,6 +26,8 @@ var (
 	_ host.Resolver  = (*Net)(nil)
 
 	_ host.OptionListener = (*Net)(nil)
+	_ host.AddressLister  = (*Net)(nil)
+	_ host.LocalDialer    = (*Net)(nil)
 )
 
 // NewNet returns a Net.
@@ -47,10 +49,26 @@ func (n *Net) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	if n.registry != nil {
 		if l, to := n.registry.find(addr); l != nil {
-			return l.dial(ctx, to)
+			return l.dial(ctx, to, false)
 		}
 	}
 	return n.dialer.DialContext(ctx, "tcp", addr)
+}
+
+// DialLocal implements host.LocalDialer.
+func (n *Net) DialLocal(ctx context.Context, addr string) (net.Conn, error) {
+	if n.registry != nil {
+		if l, to := n.registry.find(addr); l != nil {
+			return l.dial(ctx, to, true)
+		}
+	}
+	return nil, host.ErrNotLocal
+}
+
+// DialedLocally implements host.LocalDialer.
+func (n *Net) DialedLocally(c net.Conn) bool {
+	inner, ok := c.(*inprocConn)
+	return ok && inner.dialedLocally
 }
 
 // LookupHost implements host.Resolver.

@@ -30,7 +30,7 @@ func (e *listenerRegistry) dialPrivate(ctx context.Context, to netip.AddrPort) (
 	if l == nil {
 		return nil, connectionRefused(to)
 	}
-	return l.dial(ctx, to)
+	return l.dial(ctx, to, false)
 }
 
 // privateListener accepts only in-process connections.

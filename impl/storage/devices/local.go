@@ -37,9 +37,6 @@ func ReadMachine(s *config.Section, port int) Machine {
 // String returns the address that a local device must have in the ring.
 func (m Machine) String() string { return net.JoinHostPort(m.ip, strconv.Itoa(m.port)) }
 
-// addressLister is a host.Net that can list the machine's IP addresses.
-type addressLister interface{ Addresses() ([]string, error) }
-
 // Local lists the devices of r that are on this machine, by id. A device whose host name cannot
 // be resolved is not local; that is an error only if no device is.
 func (m Machine) Local(n host.Net, r *ring.Ring) ([]*ring.Device, error) {
@@ -89,7 +86,7 @@ func (m Machine) ownAddresses(n host.Net) (own resolved, err error) {
 	if addr, err := netip.ParseAddr(m.ip); m.ip != "" && (err != nil || !addr.IsUnspecified()) {
 		return *m.names.resolveAll(n, []string{m.ip})[m.ip], nil
 	}
-	machine, ok := n.(addressLister)
+	machine, ok := n.(host.AddressLister)
 	if !ok {
 		return own, fmt.Errorf("cannot determine the addresses of this machine; set ring_ip to its address in the ring")
 	}

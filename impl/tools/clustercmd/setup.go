@@ -89,7 +89,7 @@ func (s *session) inspect(args []string, directories bool) ([]cluster.Volume, er
 
 // addresses returns the IP addresses of this machine.
 func (s *session) addresses() ([]string, error) {
-	if n, ok := s.host.Net.(interface{ Addresses() ([]string, error) }); ok {
+	if n, ok := s.host.Net.(host.AddressLister); ok {
 		return n.Addresses()
 	}
 	return nil, nil
