@@ -28,6 +28,7 @@ func startGrowing(t *testing.T, name string) *aio {
 	a.rings.set(name, full)
 	a.assign(t, name, 2, 0, 1, 2)
 	require.Equal(t, "old", a.do(t, "GET", "/c/old", nil).body)
+	require.Equal(t, 200, a.do(t, "GET", "/c", nil).status) // the proxy learns of the sole voter
 	return a
 }
 

@@ -80,17 +80,17 @@ func (c *call) order(t target) *web.Response {
 	if c.req.Method != http.MethodPost && c.req.Header["X-If-Delete-At"] == nil { // the write does not depend on the object
 		h.Set(quorum.OverwriteHeader, "true")
 	}
-	c.firstPhase, c.voters = c.queryVotes(t, h)
+	c.firstPhase, c.voters = c.queryVotes(t, h, swift.Timestamp{})
 	if len(c.firstPhase) == 0 {
 		return c.noQuorum("object")
 	}
 	return c.stampAfter(quorum.Newest(c.firstPhase))
 }
 
-func (c *call) queryVotes(t target, h http.Header) ([]quorum.Vote, []int) {
+func (c *call) queryVotes(t target, h http.Header, stored swift.Timestamp) ([]quorum.Vote, []int) {
 	return c.fan.Query(c.ctx, fanout.GetRequest{
 		Entity: c.path.String(), Header: h, Nodes: c.objectNodes(t, fanout.Reading), Server: fanout.ServerObject, TxnID: c.req.Meta.TxnID,
-	})
+	}, stored)
 }
 
 // votesOnWrite returns the votes in the results of a write. If the voters were between two configurations, it asks again.
@@ -103,10 +103,12 @@ func (c *call) votesOnWrite(t target, results []fanout.Result) []quorum.Vote {
 	if quorum.Has(c.laterVotes, func(v quorum.Vote) bool { return !v.Meta.Before(c.stamp) }) {
 		return c.laterVotes // another query could reach a node that is still writing
 	}
-	if grown { // only the former sole voter has got the write
+	var stored swift.Timestamp
+	if grown { // only the former sole voter has got the write, and the write-back waits only for a quorum
 		c.settle(t, http.Header{})
+		stored = c.stamp
 	}
-	votes, _ = c.queryVotes(t, c.objectHeader(t))
+	votes, _ = c.queryVotes(t, c.objectHeader(t), stored)
 	for i, v := range votes { // unlike a vote on a write, these ignore the promises in a device's floor
 		votes[i].Doubt = v.Doubt || v.Promised.After(v.Data)
 	}
