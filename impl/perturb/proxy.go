@@ -15,5 +15,6 @@ var (
 	SegmentHashed       = point("segment-hashed", "proxy: a segment of a large object is verified although its object server does so")
 	ShardBatchOfOne     = point("shard-batch-of-one", "proxy: a listing reads one shard at a time")
 	StrongListingMerged = point("strong-listing-merged", "proxy: a strong listing merges the rows of a quorum although its digests agree")
+	UploadNotQueued     = point("upload-not-queued", "proxy: a small upload to a versioned key is staged without waiting for the others, like a large one")
 	VoterFileRewritten  = point("voter-file-rewritten", "object server: a change of the voting state rewrites its file instead of appending")
 )

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"apus/impl/assert"
@@ -37,7 +38,10 @@ type strongRequest struct {
 	policy int // of the versions
 	txn    *record.Transaction
 	state  *keyState
+	probed *probe // nil if effects have been applied since
 	held   []*heldCopy
+	// turn releases the lock that awaitTurn has taken, unless it is stopped. It may be nil.
+	turn *time.Timer
 	// redirect is the response to a POST that has been applied to a client's symlink.
 	redirect http.Header
 	// orphaned reports that the write has found its bucket or versions container deleted.
@@ -176,7 +180,9 @@ func (s *strongRequest) commit(ctx context.Context, op decision.Op, verify func(
 		}
 	}
 	ctx = context.WithoutCancel(ctx)
-	defer s.keys.Acquire(ctx, s.path.String())()
+	if holdsLock := s.turn != nil && s.turn.Stop(); !holdsLock {
+		defer s.keys.Acquire(ctx, s.path.String())()
+	}
 	defer s.dropCopies()
 	s.txn.Reserve = reserveFor(op.Kind)
 	out, err := record.Commit(ctx, s.txn, func() (decision.Outcome, []decision.Effect, error) {

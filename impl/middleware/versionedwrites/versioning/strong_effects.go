@@ -24,14 +24,19 @@ var errNoContainer = fmt.Errorf("%w: its container has been deleted", record.Err
 // Applied implements record.Applier.
 func (s *strongRequest) Applied(ctx context.Context, e decision.Effect) (bool, error) {
 	o, err := s.load(ctx, e.Target)
+	applied := !o.Written.Before(e.At)
 	if e.Action == decision.Post {
-		return !o.Modified.Before(e.At), err
+		applied = !o.Modified.Before(e.At)
 	}
-	return !o.Written.Before(e.At), err
+	if applied && err == nil {
+		s.probed = &probe{s.txn.Reads(), e.Target, o}
+	}
+	return applied, err
 }
 
 // Apply implements record.Applier. The content of an effect must not depend on the request that happens to apply it.
 func (s *strongRequest) Apply(ctx context.Context, e decision.Effect) error {
+	s.probed = nil
 	req := s.mover.Request(s.req, http.MethodPut, "v1", s.pathOf(e.Target))
 	h := req.Header
 	maps.Copy(h, http.Header(e.Header).Clone())

@@ -9,11 +9,14 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"apus/impl/assert"
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/middleware/versionedwrites/record"
+	"apus/impl/perturb"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -26,6 +29,8 @@ func (s *strongRequest) put(ctx context.Context, op decision.Op) (resp *web.Resp
 	op.Kind, op.Suspended = decision.Put, !enabled(s.bucket)
 	contentType := op.Header.Get("Content-Type")
 	op.Header = linkMetadata(op.Header)
+	endTurn := s.awaitTurn(ctx)
+	defer endTurn()
 	if op.Staged, resp = s.admit(ctx, op); resp != nil {
 		return resp
 	}
@@ -43,7 +48,7 @@ func (s *strongRequest) put(ctx context.Context, op decision.Op) (resp *web.Resp
 		}
 		return nil
 	})
-	if !s.txn.MayCommit() || s.orphaned {
+	if endTurn(); !s.txn.MayCommit() || s.orphaned {
 		_ = s.Apply(context.WithoutCancel(ctx), decision.Discarding(op.Staged.ID, s.mover.Clock.Now())) // otherwise the object-expirer does
 	}
 	if resp != nil {
@@ -54,6 +59,27 @@ func (s *strongRequest) put(ctx context.Context, op decision.Op) (resp *web.Resp
 		resp.Header.Set(versionHeader, out.ID.Internal())
 	}
 	return resp
+}
+
+const (
+	// maxQueuedSize is the size of the largest upload that is staged faster than it could be copied after losing a race.
+	maxQueuedSize = 1 << 20
+	// maxTurn limits how long an upload keeps the others waiting for its client.
+	maxTurn = 250 * time.Millisecond
+)
+
+// awaitTurn takes the lock of the key before a small upload is staged, and not only for its commit. Otherwise concurrent uploads would all
+// be staged, and all but one then be discarded or copied. end may be called several times.
+func (s *strongRequest) awaitTurn(ctx context.Context) (end func()) {
+	if s.req.ContentLength < 0 || s.req.ContentLength > maxQueuedSize || perturb.UploadNotQueued.Taken() {
+		return func() {}
+	}
+	release := sync.OnceFunc(s.keys.Acquire(ctx, s.path.String()))
+	s.turn = time.AfterFunc(maxTurn, release)
+	return func() {
+		s.turn.Stop()
+		release()
+	}
 }
 
 // admit chooses the ID under which an upload is staged. It refuses one that would not commit now, before its body is read.

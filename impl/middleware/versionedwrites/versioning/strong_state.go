@@ -33,10 +33,20 @@ type keyState struct {
 
 var _ decision.Key = (*keyState)(nil)
 
+// probe is the read which has shown that the last write is complete. Its object is part of the state, and is not read again.
+type probe struct {
+	reads  int
+	target swift.Timestamp
+	object decision.Object
+}
+
 // stateOf returns the state that follows the record, which the transaction must have read.
 func (s *strongRequest) stateOf(ctx context.Context) *keyState {
 	if s.state == nil || s.state.reads != s.txn.Reads() {
 		s.state = &keyState{strongRequest: s, reads: s.txn.Reads(), objects: map[swift.Timestamp]decision.Object{}}
+		if p := s.probed; p != nil && p.reads == s.txn.Reads() {
+			s.state.objects[p.target] = p.object
+		}
 	}
 	s.state.ctx = ctx
 	return s.state
