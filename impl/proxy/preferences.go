@@ -36,7 +36,11 @@ func (p *preferences) sortsByTiming() bool {
 const policySection = "proxy-server:policy:"
 
 func readPreferences(app *config.Section, policies *policy.Set) preferences {
-	p := preferences{common: readPolicyOptions(layered{app, nil}), byPolicy: map[int]*fanout.Preferences{}}
+	sorting := "shuffle" // Swift's default
+	if policies.HasStrong() {
+		sorting = "nearest"
+	}
+	p := preferences{common: readPolicyOptions(layered{app, nil}, sorting), byPolicy: map[int]*fanout.Preferences{}}
 	for _, name := range app.Siblings(policySection) {
 		own := app.Sibling(name)
 		index, err := strconv.Atoi(strings.TrimPrefix(name, policySection))
@@ -44,7 +48,7 @@ func readPreferences(app *config.Section, policies *policy.Set) preferences {
 			own.Fail("", "the section's name must end in the index of a storage policy")
 			continue
 		}
-		o := readPolicyOptions(layered{app, own})
+		o := readPolicyOptions(layered{app, own}, sorting)
 		p.byPolicy[index] = &o
 	}
 	return p
@@ -73,15 +77,15 @@ func (l layered) fail(key string, err error) {
 }
 
 var sortings = map[string]fanout.Sorting{
-	"shuffle": fanout.Shuffle, "timing": fanout.ByTiming, "affinity": fanout.ByAffinity,
+	"shuffle": fanout.Shuffle, "timing": fanout.ByTiming, "affinity": fanout.ByAffinity, "nearest": fanout.Nearest,
 }
 
-func readPolicyOptions(l layered) fanout.Preferences {
+func readPolicyOptions(l layered, defaultSorting string) fanout.Preferences {
 	const maxValue = 1 << 20
 	p := fanout.Preferences{HandoffDeletes: -1}
-	sorting, ok := sortings[strings.ToLower(l.text("sorting_method", "shuffle"))]
+	sorting, ok := sortings[strings.ToLower(l.text("sorting_method", defaultSorting))]
 	if !ok {
-		l.section("sorting_method").Fail("sorting_method", "must be shuffle, timing or affinity")
+		l.section("sorting_method").Fail("sorting_method", "must be shuffle, timing, affinity or nearest")
 	}
 	p.Sorting = sorting
 	var err error

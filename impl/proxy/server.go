@@ -94,6 +94,7 @@ func New(h *host.Host, sw *config.Swift, rings Rings, opts *config.Section, caps
 	o.backend.Fingerprint = sw.Hasher.Fingerprint()
 	s.client = backend.New(h.NodeNet(), o.backend)
 	o.fanout.Log = h.Log
+	o.fanout.Machine, _ = h.Net.(host.AddressLister)
 	s.fan = fanout.New(s.client, o.fanout, ev)
 	var err error
 	if s.engines, err = s.newECEngines(); err != nil {

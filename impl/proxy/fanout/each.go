@@ -56,9 +56,15 @@ func (f *Fanout) Each(ctx context.Context, r EachRequest) []Result {
 	var first *firstResponse
 	if r.Extra > 0 {
 		first = &firstResponse{known: make(chan struct{})}
+	} else {
+		r.Headers = r.Nodes.pair(r.Headers)
 	}
 	for i, h := range r.Headers {
-		e.start(i, func() *Result { return first.send(&r, i, func() *Result { return f.tryNodes(&r, h) }) })
+		var node *Node
+		if r.Extra == 0 && r.Nodes.pairs() { // the goroutines would take their nodes in any order
+			node, _ = r.Nodes.Next()
+		}
+		e.start(i, func() *Result { return first.send(&r, i, func() *Result { return f.tryNodes(&r, node, h) }) })
 	}
 	e.await(ctx)
 	checkDistinct(e.results)
@@ -136,9 +142,12 @@ func (e *each) recall() (recalled bool) {
 	return recalled
 }
 
-// tryNodes tries nodes in turn until one responds. It returns nil if none does.
-func (f *Fanout) tryNodes(r *EachRequest, h http.Header) *Result {
-	for node, ok := r.Nodes.Next(); ok && f.baseCtx.Err() == nil; node, ok = r.Nodes.Next() {
+// tryNodes tries nodes in turn until one responds, beginning with node unless that is nil. It returns nil if none does.
+func (f *Fanout) tryNodes(r *EachRequest, node *Node, h http.Header) *Result {
+	if node == nil {
+		node, _ = r.Nodes.Next()
+	}
+	for ; node != nil && f.baseCtx.Err() == nil; node, _ = r.Nodes.Next() {
 		if a := f.tryNode(r, node, h); a != nil {
 			return a
 		}

@@ -68,6 +68,8 @@ type Config struct {
 	// RequestNodes returns how many nodes a request may try, given the number of primaries.
 	// The default is twice that number.
 	RequestNodes func(primaries int) int
+	// Machine, if not nil, tells which nodes are nearest.
+	Machine host.AddressLister
 	// Log receives the panics of requests to nodes.
 	Log *slog.Logger
 }
@@ -105,6 +107,7 @@ type Fanout struct {
 	limiter     *limiter
 	timings     timings
 	loads       loads
+	locator     locator
 	substitutes substitutes
 	writeLocks  keylock.Map // serializes conditional writes per object
 	writeBacks  singleflight.Group
@@ -123,7 +126,7 @@ func New(client *backend.Client, cfg Config, ev *event.Sink) *Fanout {
 		limiter: newLimiter(cfg.SuppressionLimit, cfg.SuppressionInterval, ev),
 		chunks:  backend.NewChunks(cfg.ClientChunkSize),
 	}
-	f.timings.expiry = cfg.TimingExpiry
+	f.timings.expiry, f.locator.machine = cfg.TimingExpiry, cfg.Machine
 	f.baseCtx, f.cancel = context.WithCancel(context.Background())
 	return f
 }

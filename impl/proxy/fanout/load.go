@@ -43,15 +43,18 @@ func (l *loads) counter(d *ring.Device) *atomic.Int64 {
 	return n
 }
 
-// sortByLoad stably sorts nodes by increasing load. Counts change during the sort, so each is
-// read only once.
-func sortByLoad(nodes []*Node) {
+// sortByLoad stably sorts nodes by increasing load, to which it adds the distance from a location unless that
+// is nil. Counts change during the sort, so each is read only once.
+func sortByLoad(nodes []*Node, from *location) {
 	var few [8]int64
 	loads := few[:0]
 	for _, n := range nodes {
 		load := int64(0)
 		if n.load != nil {
 			load = n.load.Load()
+		}
+		if from != nil {
+			load += int64(from.distance(n.Device)) * loadPerDistance
 		}
 		loads = append(loads, load)
 	}

@@ -25,7 +25,7 @@ func TestSortByLoad(t *testing.T) {
 			n.load.Store(load)
 			nodes = append(nodes, n)
 		}
-		sortByLoad(nodes)
+		sortByLoad(nodes, nil)
 		got := ""
 		for _, n := range nodes {
 			got += n.key

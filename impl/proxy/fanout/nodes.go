@@ -119,7 +119,7 @@ func (f *Fanout) NodesFor(r *ring.Ring, part uint32, opts NodeOptions) *Nodes {
 			nodes[i].Device, nodes[i].Index, nodes[i].load = d, i, f.loads.counter(d)
 			n.mu.first[i] = &nodes[i]
 		}
-		p.sort(n.mu.first, &f.timings)
+		n.sort(n.mu.first)
 		return n
 	}
 	n.orderLocked(devs)
@@ -157,7 +157,7 @@ func (n *Nodes) orderLocked(primaries []*ring.Device) {
 		place := slices.Index(primaries, d)
 		n.mu.first = append(n.mu.first, &Node{Device: d, Handoff: place < 0, Index: place, load: n.f.loads.counter(d)})
 	}
-	p.sort(n.mu.first[:len(primaries)], &n.f.timings)
+	n.sort(n.mu.first[:len(primaries)])
 	n.displaced = slices.ContainsFunc(n.mu.first[:len(primaries)], func(node *Node) bool { return node.Handoff })
 }
 

@@ -19,7 +19,8 @@ type Sorting int
 const (
 	Shuffle    Sorting = iota
 	ByTiming           // lowest recent response time first
-	ByAffinity         // nearest first
+	ByAffinity         // by ReadAffinity
+	Nearest            // the proxy's machine, then its zone, then its region
 )
 
 // Preferences determine the node order for the requests of a storage policy. The zero value
@@ -59,13 +60,18 @@ func (p *Preferences) Missing() int {
 }
 
 // sort puts the primaries in the order in which to try them.
-func (p *Preferences) sort(primaries []*Node, t *timings) {
+func (n *Nodes) sort(primaries []*Node) {
 	rand.Shuffle(len(primaries), func(i, j int) { primaries[i], primaries[j] = primaries[j], primaries[i] })
-	sortByLoad(primaries)
+	p := n.opts.Preferences
+	if p != nil && p.Sorting == Nearest {
+		sortByLoad(primaries, n.f.locator.locate(n.ring))
+		return
+	}
+	sortByLoad(primaries, nil)
 	switch {
 	case p == nil || p.Sorting == Shuffle:
 	case p.Sorting == ByTiming:
-		t.sort(primaries)
+		n.f.timings.sort(primaries)
 	default:
 		slices.SortStableFunc(primaries, func(a, b *Node) int {
 			return cmp.Compare(p.ReadAffinity.rank(a.Device), p.ReadAffinity.rank(b.Device))

@@ -189,7 +189,7 @@ func (p *putter) sendBody() (Result, error) {
 // connect starts one upload per header and replaces nodes that fail. done is set if the result
 // is decided without sending the body.
 func (p *putter) connect() (a Result, done bool, err error) {
-	for _, h := range p.r.Headers {
+	for _, h := range p.r.Nodes.pair(p.r.Headers) {
 		p.begin(h)
 	}
 	if err := p.AwaitContinue(func(h http.Header) { p.begin(h) }); err != nil {
