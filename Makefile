@@ -231,7 +231,13 @@ bench-beside: build
 ## bench-idle: measure how soon a new managed cluster is healthy, and its CPU time and logs while idle; takes 20 minutes
 .PHONY: bench-idle
 bench-idle: build
-	$(GO) run ./ci/bench/idle $(ARGS)
+	$(GO) run ./ci/bench idle $(ARGS)
+
+## bench-managed: benchmark S3 requests to a managed cluster with its defaults, as root; OTHER adds a server that takes MinIO's command line
+.PHONY: bench-managed
+bench-managed: build
+	ci/debian 'make bench-managed' iproute2
+	$(GO) run ./ci/bench managed --other '$(OTHER)' $(ARGS)
 
 ## bench-iam: benchmark a GET with a cached IAM key against one with a configured key, among 100 and 100,000 users
 .PHONY: bench-iam

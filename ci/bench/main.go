@@ -32,6 +32,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"apus/ci/bench/load"
+	"apus/ci/bench/managed"
 )
 
 type options struct {
@@ -47,6 +48,12 @@ type options struct {
 }
 
 func main() {
+	if len(os.Args) > 1 {
+		if b := map[string]load.Benchmark{"managed": managed.Speed, "idle": managed.Idle}[os.Args[1]]; b != nil {
+			load.Main(os.Args[1], b, os.Args[2:])
+			return
+		}
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	if err := command().ExecuteContext(ctx); err != nil {

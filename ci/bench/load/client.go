@@ -6,6 +6,7 @@ package load
 import (
 	"bufio"
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -18,11 +19,13 @@ import (
 // client is one keep-alive connection, used by one goroutine.
 type client struct {
 	host, token string
-	signer      *signer // nil unless the requests are S3 requests
+	signer      *signer     // nil unless the requests are S3 requests
+	tls         *tls.Config // nil for plain HTTP
 	conn        net.Conn
 	in          *bufio.Reader
 	head        []byte
 	chunk       []byte // body buffer; small, so that it stays in the CPU cache
+	page        []byte // the last listing
 }
 
 // chunkSize is the size of each read of a body.
@@ -48,12 +51,20 @@ func (c *client) close() {
 	}
 }
 
+func (c *client) dial() (net.Conn, error) {
+	dialer := &net.Dialer{Timeout: requestTimeout}
+	if c.tls != nil {
+		return tls.DialWithDialer(dialer, "tcp", c.host, c.tls)
+	}
+	return dialer.Dial("tcp", c.host)
+}
+
 // do sends a request whose body is the concatenation of body, and reads the entire response.
 // If onChunk is not nil, it receives the response body in chunks. After an error the
 // connection is closed, and the next request opens a new one.
 func (c *client) do(method, path, header string, body [][]byte, onChunk func(piece []byte)) (r reply, err error) {
 	if c.conn == nil {
-		if c.conn, err = net.DialTimeout("tcp", c.host, requestTimeout); err != nil {
+		if c.conn, err = c.dial(); err != nil {
 			c.conn = nil
 			return r, err
 		}

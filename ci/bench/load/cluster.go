@@ -42,3 +42,13 @@ func StartProxy(ctx context.Context, bin *peer.Binaries, ports *peer.Ports, c *p
 	d, err := bin.Serve(ctx, peer.Apus, "proxy-server", first.SwiftDir, conf, conf+".log", e.Host)
 	return d, &e, err
 }
+
+// MinIOEnvironment returns the environment for a server that takes MinIO's command line, and the key that it sets.
+// With CI, MinIO accepts drives on the root file system. It is to contact no other host, and to serve no console.
+func MinIOEnvironment(home string) (Credentials, []string) {
+	keys := Credentials{AccessKey: "benchmark", SecretKey: "benchmark", Region: "us-east-1"}
+	return keys, []string{
+		"MINIO_ROOT_USER=" + keys.AccessKey, "MINIO_ROOT_PASSWORD=" + keys.SecretKey, "HOME=" + home, "CI=true",
+		"MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off", "MINIO_BROWSER=off",
+	}
+}

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"math/rand/v2"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -35,14 +37,6 @@ type Row struct {
 	Rounds  []Sample
 }
 
-// Sample is one round of a row.
-type Sample struct {
-	Ops      int
-	PerSec   float64
-	P50, P99 time.Duration
-	CPU      time.Duration // of the cluster, per operation; 0 without Endpoint.CPU
-}
-
 // Name returns a description of the row.
 func (r Row) Name() string { return fmt.Sprintf("%s of %s with %d", r.Op, r.SizeName(), r.Clients) }
 
@@ -59,35 +53,17 @@ func (r Row) SizeName() string {
 	return fmt.Sprintf("%d KiB", r.Size>>10)
 }
 
-// Median returns the median of the rounds, field by field; Ops is the sum.
-func (r Row) Median() Sample {
-	if len(r.Rounds) == 0 {
-		return Sample{}
-	}
-	middle := func(value func(Sample) float64) float64 {
-		var v []float64
-		for _, s := range r.Rounds {
-			v = append(v, value(s))
-		}
-		slices.Sort(v)
-		return (v[len(v)/2] + v[(len(v)-1)/2]) / 2
-	}
-	m := Sample{
-		PerSec: middle(func(s Sample) float64 { return s.PerSec }),
-		P50:    time.Duration(middle(func(s Sample) float64 { return float64(s.P50) })),
-		P99:    time.Duration(middle(func(s Sample) float64 { return float64(s.P99) })),
-		CPU:    time.Duration(middle(func(s Sample) float64 { return float64(s.CPU) })),
-	}
-	for _, s := range r.Rounds {
-		m.Ops += s.Ops
-	}
-	return m
-}
+// Median returns the median of the rounds.
+func (r Row) Median() Sample { return Samples(r.Rounds).Median() }
 
 // Endpoint is a cluster under measurement. Copies made after Prepare share its objects, so a
 // copy may reach the same cluster through another proxy or API.
 type Endpoint struct {
 	Host, Base, Token string // Base is the path of the account
+	// Hosts, if set, replaces Host: the clients of a round spread evenly over these addresses.
+	Hosts []string
+	// TLS, if set, makes the clients use HTTPS.
+	TLS *tls.Config
 	// Flush returns once all writes that a server has deferred are on disk. Its duration is
 	// included in rounds of PUTs. It may be nil.
 	Flush func() error
@@ -147,7 +123,10 @@ func Login(auth, user, key string) (*Endpoint, error) {
 }
 
 func (e *Endpoint) client() *client {
-	c := &client{host: e.Host, token: e.Token}
+	c := &client{host: e.Host, token: e.Token, tls: e.TLS}
+	if len(e.Hosts) > 0 {
+		c.host = e.Hosts[0]
+	}
 	if e.S3 != nil {
 		c.signer = &signer{Credentials: *e.S3}
 	}
@@ -155,8 +134,10 @@ func (e *Endpoint) client() *client {
 }
 
 func (e *Endpoint) clients(n int) (clients []*client, closeAll func()) {
-	for range n {
-		clients = append(clients, e.client())
+	for i := range n {
+		if clients = append(clients, e.client()); len(e.Hosts) > 0 {
+			clients[i].host = e.Hosts[i%len(e.Hosts)]
+		}
 	}
 	return clients, func() {
 		for _, c := range clients {
@@ -295,7 +276,7 @@ func (e *Endpoint) Repeat(ctx context.Context, r Row, length time.Duration, op f
 		return Sample{}, err
 	}
 	var started atomic.Int64
-	cpuBefore, begun := e.cpu(), time.Now()
+	cpuBefore, ownBefore, begun := e.cpu(), CPUTime(os.Getpid()), time.Now()
 	err = inParallel(took, func(i int, _ []time.Duration) error {
 		for ctx.Err() == nil && (r.MaxOps == 0 || started.Add(1) <= int64(r.MaxOps)) {
 			at := time.Now()
@@ -311,7 +292,7 @@ func (e *Endpoint) Repeat(ctx context.Context, r Row, length time.Duration, op f
 	if err == nil && r.Op == Put {
 		err = e.flush()
 	}
-	elapsed, cpu := time.Since(begun), e.cpu()-cpuBefore
+	elapsed, own, cpu := time.Since(begun), CPUTime(os.Getpid())-ownBefore, e.cpu()-cpuBefore
 	if err != nil {
 		return Sample{}, err
 	}
@@ -319,7 +300,7 @@ func (e *Endpoint) Repeat(ctx context.Context, r Row, length time.Duration, op f
 	slices.Sort(all)
 	return Sample{
 		Ops: len(all), PerSec: float64(len(all)) / elapsed.Seconds(),
-		P50: all[len(all)/2], P99: all[len(all)*99/100], CPU: cpu / time.Duration(len(all)),
+		P50: all[len(all)/2], P99: all[len(all)*99/100], CPU: cpu / time.Duration(len(all)), ClientCPU: own / time.Duration(len(all)),
 	}, nil
 }
 
@@ -375,15 +356,34 @@ func (e *Endpoint) runOnce(c *client, r Row, first bool) error {
 		made := e.contents[r.Size]
 		return e.get(c, putName(r.Size, made.deleted+1+rand.Int64N(made.puts.Load()-made.deleted)), made.body, false)
 	default:
-		names := 0
-		got, err := c.do("GET", fmt.Sprintf("%s?limit=%d", e.path(Listing), r.Size), "", nil, func(piece []byte) {
-			names += bytes.Count(piece, []byte("\n"))
-		})
-		if err == nil && (got.status != 200 || names != r.Size) {
-			err = fmt.Errorf("status %d with %d names instead of 200 with %d", got.status, names, r.Size)
-		}
-		return err
+		return e.list(c, r.Size)
 	}
+}
+
+// list reads a page of the container Listing, which must have the given number of names.
+func (e *Endpoint) list(c *client, want int) error {
+	query, separator := "?limit=", "\n"
+	if e.S3 != nil {
+		query, separator = "?list-type=2&max-keys=", "<Key>"
+	}
+	c.page = c.page[:0]
+	got, err := c.do("GET", fmt.Sprint(e.path(Listing), query, want), "", nil, func(piece []byte) { c.page = append(c.page, piece...) })
+	if names := bytes.Count(c.page, []byte(separator)); err == nil && (got.status != 200 || names != want) {
+		err = fmt.Errorf("status %d with %d names instead of 200 with %d", got.status, names, want)
+	}
+	return err
+}
+
+// FillListing stores n empty objects in the container Listing.
+func (e *Endpoint) FillListing(ctx context.Context, n int) error {
+	listed := *e
+	listed.Container = Listing
+	clients, closeAll := listed.clients(16)
+	defer closeAll()
+	return forEach(ctx, clients, n, func(c *client, i int) error {
+		_, err := listed.put(c, fmt.Sprintf("name-%04d", i), nil)
+		return err
+	})
 }
 
 // get reads an object of the container and checks the status and the length. If compare is
