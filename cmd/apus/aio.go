@@ -31,6 +31,7 @@ type aioOptions struct {
 	given      map[string]bool // the flags that were set on the command line
 	// isNew means that a container's directory has no cluster yet, and oneDrive that it names no other.
 	isNew, oneDrive bool
+	inContainer     bool
 }
 
 const defaultAIODir, defaultAIOPort = "apus-aio", 8080
@@ -139,7 +140,7 @@ func runAIO(ctx context.Context, o aioOptions, env entrypoint.Command) error {
 	}
 	caFile, remove := caCertFile(cluster)
 	defer remove()
-	b := banner{Cluster: cluster, faults: o.faults, caFile: caFile}
+	b := banner{Cluster: cluster, faults: o.faults, caFile: caFile, logged: o.inContainer}
 	b.warnOfDefaultUsers(os.Stderr)
 	if o.asJSON {
 		b.printJSON(os.Stdout)

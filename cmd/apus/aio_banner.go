@@ -19,6 +19,7 @@ type banner struct {
 	*aio.Cluster
 	faults string // as given on the command line; empty: none
 	caFile string // empty: none
+	logged bool   // standard output is a container's log
 }
 
 // caCertFile returns a file with the cluster's generated CA certificate, and a function to call on
@@ -101,6 +102,15 @@ func (b banner) printJSON(w io.Writer) {
 	fmt.Fprintln(w, string(text))
 }
 
+// shown returns a value, or a placeholder if it is a secret that the user has chosen and a log would keep.
+func (b banner) shown(value string) string {
+	isChosen := len(b.Config().Users) > 0 && value != defaultRoot
+	if b.logged && isChosen && (value == b.SecretKey || value == b.SwiftKey) {
+		return "SECRET"
+	}
+	return value
+}
+
 func (b banner) print(w io.Writer) {
 	c := b.Config()
 	where := fmt.Sprintf("directory  %s (kept when it stops; Ctrl-C or SIGTERM stops it)", c.Dir)
@@ -113,8 +123,8 @@ func (b banner) print(w io.Writer) {
   user       %s
   key        %s
   try        curl -i %s-H %s -H %s %s
-`, storageScheme(c), where, b.AuthURL, b.SwiftUser, b.SwiftKey, b.trust("--cacert "),
-		usertext.ShellQuote("X-Auth-User: "+b.SwiftUser), usertext.ShellQuote("X-Auth-Key: "+b.SwiftKey), usertext.ShellWord(b.AuthURL))
+`, storageScheme(c), where, b.AuthURL, b.SwiftUser, b.shown(b.SwiftKey), b.trust("--cacert "),
+		usertext.ShellQuote("X-Auth-User: "+b.SwiftUser), usertext.ShellQuote("X-Auth-Key: "+b.shown(b.SwiftKey)), usertext.ShellWord(b.AuthURL))
 	if b.ConsoleURL != "" {
 		fmt.Fprintf(w, "  console    %s (log in with the S3 keys below)\n", b.ConsoleURL)
 	}
@@ -132,7 +142,7 @@ func (b banner) print(w io.Writer) {
 	}
 	fmt.Fprint(w, "\nFor clients of the S3 API:\n")
 	for _, v := range b.environment() {
-		fmt.Fprintf(w, "  export %s=%s\n", v[0], usertext.ShellQuote(v[1]))
+		fmt.Fprintf(w, "  export %s=%s\n", v[0], usertext.ShellQuote(b.shown(v[1])))
 	}
 	fmt.Fprintf(w, `  aws --endpoint-url %[1]s s3 mb s3://bucket
   %[2]smc alias set apus %[1]s "$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY" && %[2]smc ls apus

@@ -89,7 +89,7 @@ func runEntrypoint(ctx context.Context, args []string) error {
 // runTranslated is like apus aio, but the container's settings replace those that a directory has
 // from earlier runs, and the log goes to standard error.
 func runTranslated(ctx context.Context, command entrypoint.Command) error {
-	o := aioOptions{Config: aio.Config{Dir: command.Dir, Reconfigure: command.Dir != "", Log: os.Stderr}, given: map[string]bool{}, oneDrive: command.Drives == 1}
+	o := aioOptions{Config: aio.Config{Dir: command.Dir, Reconfigure: command.Dir != "", Log: os.Stderr}, given: map[string]bool{}, oneDrive: command.Drives == 1, inContainer: true}
 	cmd := &cobra.Command{
 		Use: "aio [server DIR]", Version: version.String(), Args: cobra.NoArgs, SilenceUsage: true, SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
