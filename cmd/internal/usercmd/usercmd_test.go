@@ -156,6 +156,7 @@ func TestAccountsAndQuotas(t *testing.T) {
 	root := s.as("admin:admin", "admin").login("user account create acme")
 	admin.run("user add ann --account acme")
 	assert.Contains(t, root.run("user list"), "ann")
+	admin.fails("key list --account acne", "acne", false)
 	for _, c := range []struct {
 		setter, owner shell
 		flags         string

@@ -72,6 +72,9 @@ func newKeyReport(k *iamapi.AccessKey) report {
 func (s *session) users(ctx context.Context) ([]iamapi.Entity, error) {
 	users := []iamapi.Entity{}
 	err := s.client.Pages(ctx, "ListUsers", func(r *iamapi.Result) { users = append(users, r.Users.All()...) })
+	if err == nil && len(users) == 0 && s.client.Account != "" { // a mistyped account would look empty
+		_, err = s.account(ctx)
+	}
 	return users, err
 }
 
