@@ -242,6 +242,16 @@ func TestEditsKeepTheOperatorsText(t *testing.T) {
 }
 
 // An option that Set has accepted changes no other.
+func TestRootSecretIsNeverReplaced(t *testing.T) {
+	s := threeMachines(t)
+	set := func(key, value string) error { return s.Set(proxyConf, "filter:keymaster", key, value) }
+	require.NoError(t, set("encryption_root_secret", "first"))
+	require.NoError(t, set("encryption_root_secret", "first"))
+	require.ErrorContains(t, set("encryption_root_secret", "second"), "under another ID")
+	require.NoError(t, set("encryption_root_secret_2", "second"))
+	require.NoError(t, set("encryption_root_secret", ""), "it has been retired")
+}
+
 func FuzzSet(f *testing.F) {
 	f.Add("DEFAULT", "log_name", "x")
 	f.Add("filter:tempauth", "user_a_b", "key .admin")
@@ -273,8 +283,7 @@ func TestNewPolicyIsOfferedLater(t *testing.T) {
 	require.NoError(t, s.Validate())
 
 	require.ErrorContains(t, s.AddPolicy(Policy{Name: "two", Replicas: 2, PartPower: 6}), "--eventual")
-	require.NoError(t, s.AddPolicy(Policy{Name: "archive", Replicas: 3, PartPower: 6}))
-	require.Error(t, s.Validate(), "the name is taken")
+	require.ErrorContains(t, s.AddPolicy(Policy{Name: "archive", Replicas: 3, PartPower: 6}), "already has")
 }
 
 func TestTokens(t *testing.T) {

@@ -33,6 +33,8 @@ func (s *Spec) AddPolicy(p Policy) error {
 		return err
 	} else if len(p.Name) > maxName || !policyPattern.MatchString(p.Name) {
 		return fmt.Errorf("the policy name %q is not valid%s; use up to 253 letters, digits and dashes", p.Name, usertext.Because(p.Name, `[[:alnum:]-]`))
+	} else if sw.Policies.ByName(p.Name) != nil {
+		return fmt.Errorf("the cluster already has a policy %q; choose another name", p.Name)
 	}
 	if slices.ContainsFunc(s.Rings, s.HasSingleDisk) {
 		return fmt.Errorf("the cluster has one replica on one disk; add disks and run %q first", RaiseCommand)
@@ -147,8 +149,16 @@ func (s *Spec) whyFixed(file, section, key, value string) string {
 		return "the rings depend on it"
 	case is("sync_method") && value == "rsync":
 		return "rsync would bypass TLS"
+	case strings.HasPrefix(key, "encryption_root_secret") && s.replaces(file, section, key, value):
+		return "encrypted objects need it; add the new secret under another ID, such as encryption_root_secret_2"
 	}
 	return ""
+}
+
+// replaces reports whether a value would take the place of another.
+func (s *Spec) replaces(file, section, key, value string) bool {
+	old := s.option(file, section, key)
+	return old != "" && value != "" && value != old
 }
 
 func (s *Spec) whyFixedInSwiftConf(section, key, value string) string {
