@@ -210,97 +210,42 @@ chart-test: build
 
 ##@ Benchmarks
 
-## bench: benchmark PUT and GET through a cluster on loopback
-bench: build
-	$(GO) run ./ci/bench
+.PHONY: bench-list bench-aio bench-beside bench-iam bench-idle bench-managed bench-replicator
 
-## bench-encryption: benchmark 64 MiB objects with and without encryption; fails if it costs 20 % or more
-bench-encryption: build
-	$(GO) run ./ci/bench --encryption --length 1s
+## bench-list: list the benchmarks and what they need
+bench-list:
+	@$(GO) run ./ci/bench list
 
-## bench-tls: benchmark a cluster with mutual TLS between its nodes against one without
-bench-tls: build
-	ci/debian 'make bench-tls' memcached
-	$(GO) run ./ci/bench --tls --rounds 7 --length 1s $(ARGS)
-
-## bench-beside: compare start-up, idle use, disk space and rates with the server OTHER, which takes MinIO's command line
-.PHONY: bench-beside
-bench-beside: build
-	$(GO) run ./ci/bench/beside --other '$(OTHER)' $(ARGS)
-
-## bench-idle: measure how soon a new managed cluster is healthy, and its CPU time and logs while idle; takes 20 minutes
-.PHONY: bench-idle
-bench-idle: build
-	$(GO) run ./ci/bench idle $(ARGS)
-
-## bench-managed: benchmark S3 requests to a managed cluster with its defaults, as root; OTHER adds a server that takes MinIO's command line
-.PHONY: bench-managed
-bench-managed: build
-	ci/debian 'make bench-managed' iproute2
-	$(GO) run ./ci/bench managed --other '$(OTHER)' $(ARGS)
-
-## bench-iam: benchmark a GET with a cached IAM key against one with a configured key, among 100 and 100,000 users
-.PHONY: bench-iam
-bench-iam:
-	$(GO) test -run '^$$' -bench CachedKey -benchtime 10s -timeout 1h ./impl/middleware/iam
-
-## bench-consistency: benchmark a strongly consistent policy against an eventually consistent one in the same cluster
-bench-consistency: build
-	$(GO) run ./ci/bench --consistency --rounds 7 --length 400ms $(ARGS)
-
-## bench-versioning: benchmark versioned keys in a strong policy beside those of the commit FROM, such as 7d513ecf
+## bench-NAME: install what a benchmark needs and run it; ARGS=--help lists its flags; make bench is bench-aio;
+## OTHER is the other server of managed and beside, FROM the commit for versioning, and BASE that for compare
+define bench
+$(GO) run ./ci/bench install $(@:bench-%=%)
+GO='$(GO)' OUT='$(OUT)' $(GO) run ./ci/bench $(@:bench-%=%) $(1) $(ARGS)
+endef
+bench: bench-aio
+bench-aio: build ; $(call bench)
+bench-beside: build ; $(call bench,--other '$(OTHER)')
+bench-compare: ; $(call bench,'$(BASE)')
+bench-consistency: build ; $(call bench)
+bench-console: ; $(call bench)
+bench-container: ; $(call bench)
+bench-ec: ; $(call bench)
+bench-encryption: build ; $(call bench)
+bench-failover: build ; $(call bench)
+bench-iam: ; $(call bench)
+bench-idle: build ; $(call bench)
+bench-limit: build ; $(call bench)
+bench-managed: build ; $(call bench,--other '$(OTHER)')
+bench-object: ; $(call bench)
+bench-peer: ; $(call bench)
+bench-replicator: ; $(call bench)
+bench-scale: build ; $(call bench)
+bench-sharding: ; $(call bench)
+bench-tls: build ; $(call bench)
 bench-versioning: build
 	rm -rf $(OUT)/bench-from && mkdir -p $(OUT)/bench-from && git archive '$(FROM)' | tar -x -C $(OUT)/bench-from
 	cd $(OUT)/bench-from && CGO_ENABLED=0 $(GO) build -trimpath -o apus ./cmd/apus
-	$(GO) run ./ci/bench --versioning $(OUT)/bench-from/apus --rounds 7 --length 1s $(ARGS)
-
-## bench-failover: restart all nodes in turn and then pause one, under load; fails if a request fails or a p99 reaches 3 s
-bench-failover: build
-	ci/debian 'make bench-failover' memcached
-	$(GO) run ./ci/bench/failover $(ARGS)
-
-## bench-limit: benchmark apus against nginx and the bare disk, and print the shares; ARGS=--help lists the options
-bench-limit: build
-	ci/debian 'make bench-limit' memcached nginx-light
-	$(GO) run ./ci/bench/limit $(ARGS)
-
-## bench-scale: compare the CPU time per object at 10,000 and 500,000 objects on a device, and measure memory; needs 17 GiB of disk
-bench-scale: build
-	ci/debian 'make bench-scale' memcached
-	$(GO) run ./ci/bench/scale $(ARGS)
-
-## bench-compare: compare the Go benchmarks of the hot paths with those of the commit BASE (ab1e2cc2, release 0.2)
-bench-compare:
-	GO='$(GO)' OUT='$(OUT)' ci/bench/compare '$(BASE)' $(ARGS)
-
-## bench-object: benchmark the object server against Python Swift's; fails if it is less than five times as fast
-bench-object:
-	ci/interop/install
-	$(GO) run ./ci/bench/object
-
-## bench-container: benchmark the container and account servers with a million rows; fails below the targets
-bench-container:
-	$(GO) run ./ci/bench/container
-
-## bench-sharding: shard ten million rows under load, and cleave a million against Python Swift; fails below the targets
-bench-sharding:
-	ci/interop/install
-	$(GO) run ./ci/bench/sharding $(ARGS)
-
-## bench-peer: benchmark an apus cluster against a Python Swift cluster; fails below the targets
-bench-peer:
-	ci/interop/install
-	$(GO) run ./ci/bench/cluster
-
-## bench-ec: like bench-peer with erasure coding; also compares encoding speed with PyECLib
-bench-ec:
-	ci/interop/install
-	$(GO) run ./ci/bench/cluster --erasure-coding isa_l_rs_vand
-	MEASURE=1 ci/interop/run $(GO) test -count=1 -v -run TestErasureCodeSpeed ./ci/interop
-
-## bench-console: compare the time for a page of a bucket with 100,000 objects and of one with 1,000
-bench-console:
-	$(GO) test -run '^$$' -bench Browse -benchtime 3s -timeout 1h ./impl/console
+	$(call bench,--versioning $(OUT)/bench-from/apus)
 
 ##@ Compatibility with Swift and OpenStack
 

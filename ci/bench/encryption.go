@@ -1,12 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"text/tabwriter"
+	"time"
 
 	"apus/ci/bench/load"
 )
@@ -18,80 +16,58 @@ const (
 	// maxWritten is the number of bytes on disk, over all replicas, after which no further round of
 	// PUTs begins. It spares small virtual disks.
 	maxWritten = 12 << 30
-	replicas   = 3
 )
 
-// side is one of the two clusters or policies of a comparison, with its results.
-type side struct {
-	*load.Endpoint
-	rows []load.Row
+// budget ends the rounds of PUTs of a pair of contenders once they have written enough. Both get equally many rounds.
+type budget struct {
+	written, turns int
+	spent          bool
 }
 
-func largeRows() (rows []load.Row) {
+// measure runs a round, or skips it if it is one of PUTs and limit bytes were written before the first turn of the pair.
+func (b *budget) measure(ctx context.Context, r load.Row, e *load.Endpoint, length time.Duration, limit int) (load.Sample, error) {
+	if b.turns++; b.turns%2 == 1 {
+		b.spent = b.written >= limit
+	}
+	if r.Op == load.Put && b.spent {
+		return load.Sample{}, nil
+	}
+	s, err := e.Measure(ctx, r, length)
+	if r.Op == load.Put {
+		b.written += (s.Ops + r.Clients) * r.Size * replicas
+	}
+	return s, err
+}
+
+// compareEncryption measures a cluster without and a cluster with encryption.
+func (b *aioRun) compareEncryption(ctx context.Context) (err error) {
+	var rows []load.Row
 	for _, op := range []load.Operation{load.Put, load.Get} {
-		for _, clients := range []int{1, 4} {
-			rows = append(rows, load.Row{Op: op, Size: largeObject, Clients: clients})
-		}
+		rows = append(rows, load.Row{Op: op, Size: largeObject, Clients: 1}, load.Row{Op: op, Size: largeObject, Clients: 4})
 	}
-	return rows
-}
-
-// trim returns the free space of a virtual disk to its host. It needs root.
-func trim() { _ = exec.Command("fstrim", "--all").Run() }
-
-// compareEncryption measures a cluster without and a cluster with encryption in alternating rounds.
-func compareEncryption(ctx context.Context, o options) (err error) {
-	defer trim()
-	var sides [2]side
+	var sides [2]*load.Endpoint
 	for i, flags := range [2][]string{nil, {"--encrypt"}} {
-		var c *cluster
-		if c, err = start(o.binary, o.dir, flags...); err != nil {
-			return err
+		if sides[i], _, err = b.start([]string{"plain", "encrypted"}[i], b.Binary, flags...); err == nil {
+			err = sides[i].Prepare(ctx, rows)
 		}
-		defer func() { err = errors.Join(err, c.stop()) }()
-		sides[i].rows = largeRows()
-		if sides[i].Endpoint, err = load.Login(c.Auth, c.User, c.Key); err != nil {
-			return err
-		}
-		if err := sides[i].Prepare(ctx, sides[i].rows); err != nil {
+		if err != nil {
 			return err
 		}
 	}
-	var written int64
-	for round := range o.rounds {
-		mayWrite := written < maxWritten
-		for i, row := range largeRows() {
-			if row.Op == load.Put && !mayWrite {
-				continue
-			}
-			for turn := range sides {
-				s := sides[(round+turn)%len(sides)]
-				sample, err := s.Measure(ctx, row, o.length)
-				if err != nil {
-					return err
-				}
-				s.rows[i].Rounds = append(s.rows[i].Rounds, sample)
-				if row.Op == load.Put {
-					written += int64(sample.Ops+row.Clients) * largeObject * replicas
-				}
-			}
-		}
+	budgets := map[load.Row]*budget{}
+	results, err := load.Alternate(b.Run, rows, sides[:], func(r load.Row, e *load.Endpoint) (load.Sample, error) {
+		budgets[r] = cmp.Or(budgets[r], &budget{})
+		return budgets[r].measure(ctx, r, e, b.Length, maxWritten/2) // for each row of PUTs
+	})
+	if err != nil {
+		return err
 	}
-	return printCosts(sides[0].rows, sides[1].rows)
-}
-
-// printCosts prints the comparison, and returns an error for each row that misses the target.
-func printCosts(plain, encrypted []load.Row) error {
-	var missed []error
-	t := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "operation\tsize\tclients\trounds\tplain MB/s\tencrypted MB/s\tcost\t")
-	for i, r := range plain {
-		without, with := r.Median().PerSec*largeObject/1e6, encrypted[i].Median().PerSec*largeObject/1e6
+	t := load.NewTable(fmt.Sprintf("request | rounds | plain MB/s | encrypted MB/s | cost, %% | under %.0f %%", 100*maxEncryptionCost))
+	for i, r := range rows {
+		without, with := results[i][0].Median().PerSec*largeObject/1e6, results[i][1].Median().PerSec*largeObject/1e6
 		cost := 1 - with/without
-		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%.0f\t%.0f\t%.0f %%\t\n", r.Op, r.SizeName(), r.Clients, len(r.Rounds), without, with, 100*cost)
-		if cost >= maxEncryptionCost {
-			missed = append(missed, fmt.Errorf("%s: encryption costs %.0f %%; the target is under %.0f %%", r.Name(), 100*cost, 100*maxEncryptionCost))
-		}
+		t.Add(r, len(results[i][0]), without, with, 100*cost, b.Target(r.String(), cost < maxEncryptionCost))
 	}
-	return errors.Join(append(missed, t.Flush())...)
+	b.Print(t)
+	return nil
 }

@@ -1,213 +1,128 @@
-// Command bench measures PUT and GET of small and large objects through "apus aio": a complete
-// cluster in one process on loopback, with three durable replicas of every object.
+// Command bench runs the benchmarks of apus, from the root of the source tree:
 //
-//	make bench                   builds bin/apus and runs
-//	go run ./ci/bench
-//	go run ./ci/bench --json     one JSON object per row
-//	make bench-encryption        compares clusters with and without encryption
-//	make bench-tls               compares clusters with and without TLS between nodes
-//	make bench-consistency       compares an eventually and a strongly consistent policy
-//	make bench-versioning        compares versioned keys with those of another commit
+//	go run ./ci/bench list           the benchmarks and what they need
+//	go run ./ci/bench install NAME   installs the Debian packages that one needs, as root
+//	go run ./ci/bench NAME [FLAGS]   runs one; --help lists its flags
+//	make bench-NAME ARGS=FLAGS       builds bin/apus, installs and runs
 //
-// Each row of the table is measured in several rounds, which alternate with those of the other
-// rows, and shows the median of the rounds. The client holds one raw keep-alive connection per
-// worker, to use as little of a shared machine as possible. Throughput depends on the disk
-// that holds --dir: every PUT waits until its replicas are durable.
+// Without a name it runs "aio". The package load is the harness that all benchmarks share.
 package main
 
 import (
-	"bufio"
-	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
-	"os/signal"
-	"path/filepath"
-	"syscall"
-	"time"
+	"slices"
+	"strings"
 
-	"github.com/spf13/cobra"
-
+	"apus/ci/bench/beside"
+	"apus/ci/bench/container"
+	"apus/ci/bench/failover"
+	"apus/ci/bench/limit"
 	"apus/ci/bench/load"
 	"apus/ci/bench/managed"
+	"apus/ci/bench/object"
+	"apus/ci/bench/peercluster"
+	"apus/ci/bench/replicator"
+	"apus/ci/bench/scale"
+	"apus/ci/bench/sharding"
 )
 
-type options struct {
-	binary, dir     string
-	base            string
-	auth, user, key string
-	rounds          int
-	length          time.Duration
-	asJSON          bool
-	encryption, tls bool
-	consistency     bool
-	only            string
+// entry is a benchmark. It has a Go function, a shell command, or both, which then run in this order.
+type entry struct {
+	name, summary string
+	// needs are Debian packages, and the constants root and python.
+	needs string
+	run   load.Benchmark
+	flags string // precede the user's, which override them
+	shell string // receives the user's arguments
+}
+
+const (
+	root   = "root"
+	python = "python-swift"
+	goTest = `"${GO:-go}" test -run '^$' -timeout 1h `
+)
+
+func benchmarks() []entry {
+	return []entry{
+		{name: "managed", summary: "S3 requests to a managed cluster with its defaults, beside --other or --against", needs: root + " iproute2", run: managed.Speed},
+		{name: "idle", summary: "start-up, idle CPU time and logs of a managed cluster; takes 20 minutes", run: managed.Idle},
+		{name: "aio", summary: "PUT and GET through a cluster in one process", run: aio},
+		{name: "encryption", summary: "64 MiB objects with and without encryption", run: aio, flags: "--encryption --length 1s"},
+		{name: "tls", summary: "clusters with and without mutual TLS between their nodes", needs: "memcached", run: aio, flags: "--tls --rounds 7 --length 1s"},
+		{name: "consistency", summary: "a strongly and an eventually consistent policy of one cluster", run: aio, flags: "--consistency --rounds 7 --length 400ms"},
+		{name: "versioning", summary: "versioned keys beside the binary --versioning, which make builds from the commit FROM", run: aio, flags: "--versioning out/bench-from/apus --rounds 7 --length 1s"},
+		{name: "beside", summary: "start-up, idle use, disk space and rates of one process, beside --other", run: beside.Benchmark},
+		{name: "failover", summary: "failed requests and latencies while nodes restart or hang", needs: "memcached", run: failover.Benchmark},
+		{name: "limit", summary: "apus against nginx and the bare disk", needs: "memcached nginx-light", run: limit.Benchmark},
+		{name: "scale", summary: "CPU time per object and memory as a device fills; takes 17 GiB of disk", needs: "memcached", run: scale.Benchmark},
+		{name: "container", summary: "container and account servers with a million rows", run: container.Benchmark},
+		{name: "sharding", summary: "sharding ten million rows under load, and cleaving against Python Swift", needs: python, run: sharding.Benchmark},
+		{name: "object", summary: "the object server against Python Swift's", needs: python, run: object.Benchmark},
+		{name: "replicator", summary: "a pass of the object replicator against Python Swift's", needs: python, run: replicator.Benchmark},
+		{name: "peer", summary: "a cluster against one of Python Swift", needs: python, run: peercluster.Benchmark},
+		{
+			name: "ec", summary: "peer with erasure coding, and encoding speed against PyECLib", needs: python, run: peercluster.Benchmark,
+			flags: "--erasure-coding isa_l_rs_vand", shell: `MEASURE=1 ci/interop/run "${GO:-go}" test -count=1 -v -run TestErasureCodeSpeed ./ci/interop`,
+		},
+		{name: "iam", summary: "a GET with a cached IAM key and with a configured one, among 100 and 100,000 users", shell: goTest + `-bench CachedKey -benchtime 10s ./impl/middleware/iam "$@"`},
+		{name: "console", summary: "a console page of a bucket with 100,000 objects and of one with 1,000", shell: goTest + `-bench Browse -benchtime 3s ./impl/console "$@"`},
+		{name: "compare", summary: "the Go benchmarks of the hot paths against those of a commit, which make takes from BASE", shell: `ci/bench/compare "$@"`},
+	}
 }
 
 func main() {
-	if len(os.Args) > 1 {
-		if b := map[string]load.Benchmark{"managed": managed.Speed, "idle": managed.Idle}[os.Args[1]]; b != nil {
-			load.Main(os.Args[1], b, os.Args[2:])
+	name, args := "aio", os.Args[1:]
+	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+		name, args = args[0], args[1:]
+	}
+	switch {
+	case name == "list":
+		for _, e := range benchmarks() {
+			if e.needs != "" {
+				e.summary += " (needs " + strings.ReplaceAll(e.needs, " ", ", ") + ")"
+			}
+			fmt.Printf("%-12s %s\n", e.name, e.summary)
+		}
+	case name == "install" && len(args) == 1:
+		find(args[0]).install()
+	default:
+		e := find(name)
+		if e.run != nil && !load.Main(name, e.run, append(strings.Fields(e.flags), args...)) {
 			return
 		}
+		if e.shell != "" {
+			execute("bash", append([]string{"-c", e.shell, name}, args...)...)
+		}
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	defer stop()
-	if err := command().ExecuteContext(ctx); err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
+}
+
+func find(name string) entry {
+	i := slices.IndexFunc(benchmarks(), func(e entry) bool { return e.name == name })
+	if i < 0 {
+		fmt.Fprintf(os.Stderr, "bench: there is no benchmark %q; \"go run ./ci/bench list\" lists them\n", name)
+		os.Exit(2)
+	}
+	return benchmarks()[i]
+}
+
+func (e entry) install() {
+	for _, need := range strings.Fields(e.needs) {
+		if need == python {
+			execute("ci/interop/install")
+		} else if need != root {
+			execute("ci/debian", "make bench-"+e.name, need)
+		}
+	}
+}
+
+// execute runs a command, and exits if it fails.
+func execute(name string, args ...string) {
+	cmd := exec.Command(name, args...)
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	if err := cmd.Run(); err != nil {
+		fmt.Fprintf(os.Stderr, "bench: %s: %v\n", name, err)
 		os.Exit(1)
 	}
-}
-
-func command() *cobra.Command {
-	var o options
-	cmd := &cobra.Command{
-		Use: "bench", Short: "Measure PUT and GET through a cluster on loopback",
-		Args: cobra.NoArgs, SilenceUsage: true, SilenceErrors: true,
-		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
-	}
-	f := cmd.Flags()
-	f.StringVar(&o.binary, "binary", "bin/apus", "apus binary used to start the \"aio\" cluster")
-	f.StringVar(&o.dir, "dir", "out", "directory on the disk to measure; a temporary subdirectory is created and removed")
-	f.StringVar(&o.auth, "auth", "", "measure the cluster with this auth URL instead of starting one")
-	f.StringVar(&o.user, "user", "test:tester", "user, with --auth")
-	f.StringVar(&o.key, "key", "testing", "the user's key, with --auth")
-	f.IntVar(&o.rounds, "rounds", 5, "rounds per row")
-	f.DurationVar(&o.length, "length", 2*time.Second, "duration of each round")
-	f.BoolVar(&o.asJSON, "json", false, "print rows as JSON lines")
-	f.BoolVar(&o.encryption, "encryption", false, "compare 64 MiB objects in clusters with and without encryption")
-	f.BoolVar(&o.tls, "tls", false, "compare clusters with and without mutual TLS between their nodes")
-	f.BoolVar(&o.consistency, "consistency", false, "compare the policies bronze (eventual) and gold (strong) of \"apus aio --consistency strong\"")
-	f.StringVar(&o.only, "only", "", "with --consistency or --versioning: run only the workloads whose names contain this text, such as \"strong GET of 4 KiB\"")
-	f.StringVar(&o.base, "versioning", "", "compare versioned keys in a strong policy with those of this other apus `binary`")
-	cmd.MarkFlagsMutuallyExclusive("consistency", "encryption", "tls", "versioning", "json")
-	cmd.MarkFlagsMutuallyExclusive("tls", "auth")
-	cmd.MarkFlagsMutuallyExclusive("versioning", "auth")
-	cmd.MarkFlagsMutuallyExclusive("encryption", "auth")
-	return cmd
-}
-
-func run(ctx context.Context, o options) (err error) {
-	if o.rounds < 1 || o.length <= 0 {
-		return fmt.Errorf("--rounds %d --length %v: both must be positive", o.rounds, o.length)
-	}
-	if o.consistency {
-		return compareConsistency(ctx, o)
-	}
-	if o.base != "" {
-		return compareVersioning(ctx, o)
-	}
-	if o.only != "" {
-		return errors.New("--only requires --consistency or --versioning")
-	}
-	if o.encryption {
-		return compareEncryption(ctx, o)
-	}
-	if o.tls {
-		return compareTLS(ctx, o)
-	}
-	if o.auth == "" {
-		c, err := start(o.binary, o.dir)
-		if err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, c.stop()) }()
-		o.auth, o.user, o.key = c.Auth, c.User, c.Key
-	}
-	b, err := load.Login(o.auth, o.user, o.key)
-	if err != nil {
-		return err
-	}
-	rows, progress := rows(), isTerminal(os.Stderr)
-	if err := b.Prepare(ctx, rows); err != nil {
-		return err
-	}
-	for round := range o.rounds {
-		for i := range rows {
-			if progress {
-				fmt.Fprintf(os.Stderr, "\r\x1b[Kround %d of %d: %s", round+1, o.rounds, rows[i].Name())
-			}
-			s, err := b.Measure(ctx, rows[i], o.length)
-			if err != nil {
-				return err
-			}
-			rows[i].Rounds = append(rows[i].Rounds, s)
-		}
-	}
-	if progress {
-		fmt.Fprint(os.Stderr, "\r\x1b[K")
-	}
-	if o.asJSON {
-		return printJSON(os.Stdout, rows)
-	}
-	return printTable(os.Stdout, rows, o)
-}
-
-func isTerminal(f *os.File) bool {
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
-}
-
-// cluster is a running all-in-one cluster.
-type cluster struct {
-	Auth string `json:"auth"`
-	User string `json:"user"`
-	Key  string `json:"key"`
-	dir  string
-	cmd  *exec.Cmd
-}
-
-const startTimeout = time.Minute
-
-// start runs "apus aio" with the given additional flags in a new subdirectory of parent.
-func start(binary, parent string, flags ...string) (*cluster, error) {
-	if err := os.MkdirAll(parent, 0o755); err != nil {
-		return nil, err
-	}
-	dir, err := os.MkdirTemp(parent, "bench")
-	if err != nil {
-		return nil, err
-	}
-	c := &cluster{dir: dir}
-	if err := c.start(binary, flags); err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	return c, nil
-}
-
-func (c *cluster) start(binary string, flags []string) error {
-	c.cmd = exec.Command(binary, append([]string{"aio", filepath.Join(c.dir, "aio"), "--port", "0", "--json"}, flags...)...)
-	c.cmd.Stderr = os.Stderr
-	// A terminal interrupt must reach only this process, which then stops the cluster.
-	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	out, err := c.cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := c.cmd.Start(); err != nil {
-		return fmt.Errorf("%w; build it with \"make build\"", err)
-	}
-	watchdog := time.AfterFunc(startTimeout, func() { _ = c.cmd.Process.Kill() })
-	line, err := bufio.NewReader(out).ReadBytes('\n')
-	watchdog.Stop()
-	if err == nil {
-		err = json.Unmarshal(line, c)
-	}
-	if err != nil {
-		_ = c.cmd.Process.Kill()
-		return errors.Join(fmt.Errorf("%s aio did not report its address: %w", binary, err), c.cmd.Wait())
-	}
-	go func() { _, _ = io.Copy(io.Discard, out) }() // ends with the process
-	return nil
-}
-
-// stop drains the cluster and removes its directory.
-func (c *cluster) stop() error {
-	err := c.cmd.Process.Signal(syscall.SIGTERM)
-	kill := time.AfterFunc(startTimeout, func() { _ = c.cmd.Process.Kill() })
-	defer kill.Stop()
-	return errors.Join(err, c.cmd.Wait(), os.RemoveAll(c.dir))
 }

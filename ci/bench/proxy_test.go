@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"math"
@@ -17,15 +18,18 @@ var binary = flag.String("binary", "../../bin/apus", "apus binary that Benchmark
 // BenchmarkProxy measures requests from 32 clients to "apus aio" through both APIs. It runs a
 // binary, so that it can measure any release. TMPDIR selects the disk.
 func BenchmarkProxy(b *testing.B) {
-	c, err := start(*binary, b.TempDir())
+	require.NoError(b, load.Execute(b.Context(), "proxy", func(r *load.Run) func(context.Context) error {
+		return func(context.Context) error { measureProxy(b, &aioRun{Run: r}); return nil }
+	}, []string{"--dir", b.TempDir()}))
+}
+
+func measureProxy(b *testing.B, run *aioRun) {
+	swift, keys, err := run.start("aio", *binary)
 	require.NoError(b, err)
-	b.Cleanup(func() { require.NoError(b, c.stop()) })
-	swift, err := load.Login(c.Auth, c.User, c.Key)
-	require.NoError(b, err)
-	swift.CPU, swift.LengthOnly = c.cpu, true
+	swift.LengthOnly = true
 	rows := []load.Row{{Op: load.Get, Size: 4 << 10}, {Op: load.Get, Size: 1 << 20}, {Op: load.Put, Size: 4 << 10}}
 	require.NoError(b, swift.Prepare(b.Context(), rows))
-	s3 := swift.WithS3(load.Credentials{AccessKey: c.User, SecretKey: c.Key, Region: "us-east-1"})
+	s3 := swift.WithS3(keys)
 	for _, r := range rows {
 		for i, e := range []*load.Endpoint{swift, s3} {
 			b.Run(fmt.Sprintf("%s/%s/%s", r.Op, strings.ReplaceAll(r.SizeName(), " ", ""), []string{"Swift", "S3"}[i]), func(b *testing.B) {

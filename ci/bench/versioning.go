@@ -2,104 +2,84 @@ package main
 
 import (
 	"context"
-	"errors"
+	"crypto/rand"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"apus/ci/bench/load"
 )
 
-// buckets are two buckets in the strong policy of one cluster.
-type buckets struct{ plain, versioned *load.Endpoint }
-
-// comparison is a line of the table. measure runs one round of side 0 or 1.
-type comparison struct {
-	name    string
-	measure func(side, round int) (load.Sample, error)
-	sides   [2]load.Row
+// buckets are two buckets in the strong policy of one cluster, and a key in the versioned one.
+type buckets struct {
+	name, key        string
+	plain, versioned *load.Endpoint
 }
 
-// compareVersioning measures the binaries o.base and o.binary in alternating rounds, and then a short and a long history in the latter.
-func compareVersioning(ctx context.Context, o options) (err error) {
-	defer trim()
+func (b buckets) String() string { return b.name }
+
+// workload is a line of a table. measure runs one round.
+type workload struct {
+	name    string
+	measure func(buckets) (load.Sample, error)
+}
+
+func (w workload) String() string { return w.name }
+
+// compareVersioning measures the binaries b.base and b.Binary, and then a short and a long history in the latter.
+func (b *aioRun) compareVersioning(ctx context.Context) error {
 	put, get := load.Row{Op: load.Put, Size: 4 << 10, Clients: consistencyClients}, load.Row{Op: load.Get, Size: 4 << 10, Clients: consistencyClients}
-	var of [2]buckets
-	for i, binary := range [2]string{o.base, o.binary} {
-		var c *cluster
-		if c, err = start(binary, o.dir, "--consistency", "strong"); err != nil {
+	sides := []buckets{{name: "base"}, {name: "this"}}
+	for i, binary := range []string{b.base, b.Binary} {
+		e, keys, err := b.start(sides[i].name, binary, "--consistency", "strong")
+		if err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, c.stop()) }()
-		if of[i], err = prepareBuckets(ctx, c, []load.Row{put, get}); err != nil {
+		for name, bucket := range map[string]**load.Endpoint{"plain": &sides[i].plain, "versioned": &sides[i].versioned} {
+			e.Policy, e.Container = "gold", name
+			if err := e.Prepare(ctx, []load.Row{put, get}); err != nil {
+				return err
+			}
+			*bucket = e.WithS3(keys)
+		}
+		if err := sides[i].versioned.EnableVersioning(); err != nil {
 			return err
 		}
 	}
-	err = compare(o, "base\tthis", []comparison{
-		{name: "versioned PUT of 4 KiB", measure: func(side, _ int) (load.Sample, error) { return of[side].versioned.Measure(ctx, put, o.length) }},
-		{name: "DELETE of the current version", measure: func(side, round int) (load.Sample, error) {
-			return of[side].versioned.MeasureRemoval(ctx, load.Row{Clients: consistencyClients, MaxOps: 400}, fmt.Sprint("removed-", round, "-"))
+	err := b.compareBuckets(sides, []workload{
+		{"versioned PUT of 4 KiB", func(s buckets) (load.Sample, error) { return s.versioned.Measure(ctx, put, b.Length) }},
+		{"DELETE of the current version", func(s buckets) (load.Sample, error) {
+			return s.versioned.MeasureRemoval(ctx, load.Row{Clients: consistencyClients, MaxOps: 400}, "removed-"+rand.Text()[:8]+"-")
 		}},
-		{name: "unversioned PUT of 4 KiB", measure: func(side, _ int) (load.Sample, error) { return of[side].plain.Measure(ctx, put, o.length) }},
-		{name: "unversioned GET of 4 KiB", measure: func(side, _ int) (load.Sample, error) { return of[side].plain.Measure(ctx, get, o.length) }},
+		{"unversioned PUT of 4 KiB", func(s buckets) (load.Sample, error) { return s.plain.Measure(ctx, put, b.Length) }},
+		{"unversioned GET of 4 KiB", func(s buckets) (load.Sample, error) { return s.plain.Measure(ctx, get, b.Length) }},
 	})
 	const history = "PUT and DELETE of a version"
-	if !strings.Contains(history, o.only) {
+	if err != nil || !strings.Contains(history, b.only) {
 		return err
 	}
-	keys := [2]string{"short", "long"}
-	for i, versions := range [2]int{100, 10_000} {
-		if err == nil {
-			_, err = of[1].versioned.AddVersions(ctx, keys[i], versions)
+	e := sides[1].versioned
+	for i, versions := range []int{100, 10_000} {
+		sides[i] = buckets{name: fmt.Sprint(versions, " versions"), key: fmt.Sprint("history-", versions)}
+		if _, err := e.AddVersions(ctx, sides[i].key, versions); err != nil {
+			return err
 		}
 	}
+	return b.compareBuckets(sides, []workload{{history, func(s buckets) (load.Sample, error) { return e.MeasureHistory(ctx, s.key, b.Length) }}})
+}
+
+// compareBuckets measures the selected workloads on two sides, and prints their table.
+func (b *aioRun) compareBuckets(sides []buckets, rows []workload) error {
+	rows = slices.DeleteFunc(rows, func(w workload) bool { return !strings.Contains(w.name, b.only) })
+	results, err := load.Alternate(b.Run, rows, sides, func(w workload, s buckets) (load.Sample, error) { return w.measure(s) })
 	if err != nil {
 		return err
 	}
-	return compare(o, "100 versions\t10,000 versions", []comparison{{
-		name: history, measure: func(side, _ int) (load.Sample, error) {
-			return of[1].versioned.MeasureHistory(ctx, keys[side], o.length)
-		},
-	}})
-}
-
-func prepareBuckets(ctx context.Context, c *cluster, rows []load.Row) (b buckets, err error) {
-	for name, bucket := range map[string]**load.Endpoint{"plain": &b.plain, "versioned": &b.versioned} {
-		e, err := load.Login(c.Auth, c.User, c.Key)
-		if err != nil {
-			return b, err
-		}
-		e.Policy, e.Container, e.CPU = "gold", name, c.cpu
-		if err := e.Prepare(ctx, rows); err != nil {
-			return b, err
-		}
-		*bucket = e.WithS3(load.Credentials{AccessKey: c.User, SecretKey: c.Key, Region: "us-east-1"})
+	t := load.NewTable(fmt.Sprintf("operations per second | %s | %s | ratio | ratio of CPU time per operation", sides[0], sides[1]))
+	for i, w := range rows {
+		first, second := results[i][0].Median(), results[i][1].Median()
+		t.Add(w, first.PerSec, second.PerSec, second.PerSec/first.PerSec, load.Ratio(second.CPU, first.CPU))
 	}
-	return b, b.versioned.EnableVersioning()
-}
-
-// compare runs the rounds and prints their medians. columns names the two sides.
-func compare(o options, columns string, lines []comparison) error {
-	lines = slices.DeleteFunc(lines, func(l comparison) bool { return !strings.Contains(l.name, o.only) })
-	for round := range o.rounds {
-		for i := range lines {
-			for turn := range 2 {
-				side := (round + turn) % 2
-				s, err := lines[i].measure(side, round)
-				if err != nil {
-					return fmt.Errorf("%s: %w", lines[i].name, err)
-				}
-				lines[i].sides[side].Rounds = append(lines[i].sides[side].Rounds, s)
-			}
-		}
-	}
-	t := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintf(t, "operations per second\t%s\tratio\tratio of CPU time per operation\t\n", columns)
-	for _, l := range lines {
-		a, b := l.sides[0].Median(), l.sides[1].Median()
-		fmt.Fprintf(t, "%s\t%.0f\t%.0f\t%.2f\t%.2f\t\n", l.name, a.PerSec, b.PerSec, b.PerSec/a.PerSec, float64(b.CPU)/float64(a.CPU))
-	}
-	return t.Flush()
+	fmt.Print(t)
+	return nil
 }

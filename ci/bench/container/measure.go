@@ -1,4 +1,4 @@
-package main
+package container
 
 import (
 	"bytes"
@@ -10,11 +10,11 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"apus/ci/bench/load"
 	"apus/impl/db/broker"
 	"apus/impl/db/store"
 	"apus/impl/host/real"
@@ -60,7 +60,7 @@ func object(k int) broker.Object {
 // target returns the request paths of a database: by hash for REPLICATE, and by name for other
 // methods.
 func target(path string) (replicate, plain string) {
-	sum := md5.Sum([]byte(path + hashSuffix))
+	sum := md5.Sum([]byte(path + load.HashSuffix))
 	part := binary.BigEndian.Uint32(sum[:4]) >> 28
 	return fmt.Sprintf("/d1/%d/%x", part, sum), fmt.Sprintf("/d1/%d%s", part, path)
 }
@@ -72,7 +72,7 @@ type client struct {
 }
 
 func (n *node) client(kind string) *client {
-	return &client{http.Client{Transport: &http.Transport{}}, "http://" + n.addr(kind)}
+	return &client{http.Client{Transport: &http.Transport{}}, "http://" + n.servers[kind].Addr}
 }
 
 func (c *client) do(ctx context.Context, method, path string, body []byte) ([]byte, error) {
@@ -199,7 +199,7 @@ func items(from int, o options, by order, item func(i, k int) broker.Item) []bro
 
 // mergeInProcess merges rows without a server.
 func mergeInProcess(ctx context.Context, n *node, o options, by order, database string) (took time.Duration, err error) {
-	hasher, err := swift.NewHasher("", hashSuffix)
+	hasher, err := swift.NewHasher("", load.HashSuffix)
 	if err != nil {
 		return 0, err
 	}
@@ -255,6 +255,5 @@ func (n *node) list(l listing) (time.Duration, error) {
 			return 0, fmt.Errorf("%d entries instead of %d: %w", len(entries), l.entries, err)
 		}
 	}
-	slices.Sort(took)
-	return took[len(took)/2], nil
+	return load.Median(took), nil
 }

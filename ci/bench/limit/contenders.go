@@ -1,18 +1,15 @@
-package main
+package limit
 
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"apus/ci/bench/load"
 	"apus/ci/interop/peer"
@@ -26,37 +23,29 @@ type contender struct {
 	measure  func(context.Context, load.Row, time.Duration) (load.Sample, error)
 	endpoint *load.Endpoint
 	profiled map[string]string // the address that serves each apus process's profiles, by process name
-	rows     []load.Row        // as in options.rows
+	rounds   []load.Samples    // by row of options.rows
 	large    [2]transfers      // of a plain and of a multipart object
 }
 
+func (c *contender) String() string { return c.name }
+
 // bench is one run.
 type bench struct {
+	*load.Run
 	options
-	root  string
-	ports *peer.Ports
-	all   []*contender
-	stops []func()
+	all []*contender
 }
-
-func (b *bench) stop() {
-	for _, stop := range b.stops {
-		stop()
-	}
-}
-
-func (b *bench) flush() error { return peer.FS().SyncAll(b.root) }
 
 // add adds a copy of e as a contender, if it is selected. pids are the processes that serve it.
 func (b *bench) add(c contender, e load.Endpoint, pids func() []int) {
-	e.Flush, e.LengthOnly, e.Retain = b.flush, true, 128<<20
+	e.Flush, e.LengthOnly, e.Retain = b.Sync, true, 128<<20
 	if pids != nil {
 		e.CPU = func() time.Duration { return load.CPUTime(pids()...) }
 	}
 	if c.measure == nil {
 		c.measure = e.Measure
 	}
-	c.endpoint, c.rows = &e, b.rows()
+	c.endpoint = &e
 	if c.name == "peer" || b.selected(c.name) {
 		b.all = append(b.all, &c)
 	}
@@ -64,7 +53,6 @@ func (b *bench) add(c contender, e load.Endpoint, pids func() []int) {
 
 // start starts the selected contenders and stores the objects that the GETs read.
 func (b *bench) start(ctx context.Context) error {
-	b.ports = peer.NewPorts()
 	if b.selected("one-swift", "one-s3", "separate-swift", "separate-s3") {
 		if err := b.startApus(ctx); err != nil {
 			return err
@@ -81,50 +69,62 @@ func (b *bench) start(ctx context.Context) error {
 			return fmt.Errorf("--peer %s: %w", b.peer, err)
 		}
 	}
-	return b.flush()
+	return b.Sync()
 }
 
 func (b *bench) startApus(ctx context.Context) error {
-	bin, err := peer.Prebuilt(b.binary, b.root)
-	if err != nil {
-		return err
-	}
-	plan := load.Plan(filepath.Join(b.root, "cluster"), 4, 3)
+	plan := b.Plan("cluster", peer.Apus, 4, 3)
 	plan.Default = append(plan.Default, fmt.Sprint("keep_cache_size = ", 128<<20)) // nginx reads from the page cache too
 	if b.profiles != "" {
 		plan.Tune = func(l *layout.Cluster) { l.AuthFilters = []string{"xprofile", "tempauth"} }
 	}
-	c, err := peer.Up(ctx, bin, b.ports, plan)
+	c, err := b.Up(ctx, plan)
 	if err != nil {
 		return err
 	}
-	b.stops = append(b.stops, c.Down)
-	one, err := load.Login(c.Auth[0], "test:tester", "testing")
+	c.Objects = b.objects
+	if err := c.Prepare(ctx, b.rows()); err != nil {
+		return err
+	}
+	one, separate := *c.Endpoint, *c.Endpoint
+	proxy, err := b.startProxy(ctx, c, &separate)
 	if err != nil {
 		return err
 	}
-	one.Objects = b.objects
-	if err := one.Prepare(ctx, b.rows()); err != nil {
-		return fmt.Errorf("%w\n%s", err, c.Logs())
-	}
-	proxy, separate, err := load.StartProxy(ctx, bin, b.ports, c, *one)
-	if err != nil {
-		return err
-	}
-	b.stops = append(b.stops, proxy.Kill)
+	b.Defer(proxy.Kill)
 	addBothAPIs := func(name string, e load.Endpoint, profiled map[string]string) {
 		pids := func() []int { return append(c.PIDs(), proxy.PIDs()...) }
 		b.add(contender{name: name + "-swift", profiled: profiled}, e, pids)
-		s3 := e.WithS3(load.Credentials{AccessKey: "test:tester", SecretKey: "testing", Region: "us-east-1"})
+		s3 := e.WithS3(load.Credentials{AccessKey: load.User, SecretKey: load.Key, Region: "us-east-1"})
 		b.add(contender{name: name + "-s3", profiled: profiled}, *s3, pids)
 	}
-	addBothAPIs("one", *one, map[string]string{"node": one.Host})
-	addBothAPIs("separate", *separate, map[string]string{"node": one.Host, "proxy": separate.Host})
+	addBothAPIs("one", one, map[string]string{"node": one.Host})
+	addBothAPIs("separate", separate, map[string]string{"node": one.Host, "proxy": separate.Host})
 	return nil
 }
 
+// startProxy starts a copy of c's proxy in its own process, and directs e to it.
+func (b *bench) startProxy(ctx context.Context, c load.Cluster, e *load.Endpoint) (*peer.Daemon, error) {
+	first := c.Layout.Proxies[0]
+	text, err := os.ReadFile(filepath.Join(first.ConfDir, "proxy-server.conf"))
+	if err != nil {
+		return nil, err
+	}
+	port, err := b.Ports.Take()
+	if err != nil {
+		return nil, err
+	}
+	conf := filepath.Join(c.Dir, "separate-proxy.conf")
+	changed := strings.Replace(string(text), fmt.Sprint("bind_port = ", first.Port), fmt.Sprint("bind_port = ", port), 1)
+	if err := os.WriteFile(conf, []byte(changed), 0o600); err != nil {
+		return nil, err
+	}
+	e.Host = fmt.Sprintf("%s:%d", first.IP, port)
+	return c.Programs.Serve(ctx, peer.Apus, "proxy-server", first.SwiftDir, conf, conf+".log", e.Host)
+}
+
 func (b *bench) startNginx(ctx context.Context) error {
-	www := filepath.Join(b.root, "www")
+	www := filepath.Join(b.Dir, "www")
 	e := load.Endpoint{Objects: b.objects}
 	err := e.PrepareWith(b.rows(), func(path string, body []byte) error {
 		if err := os.MkdirAll(filepath.Join(www, filepath.Dir(path)), 0o755); err != nil {
@@ -156,7 +156,7 @@ func (b *bench) startNginx(ctx context.Context) error {
 // runNginx starts an nginx with a worker per CPU and additional directives in its http and
 // server blocks.
 func (b *bench) runNginx(ctx context.Context, name, inHTTP, inServer string) (d *peer.Daemon, host string, err error) {
-	port, err := b.ports.Take()
+	port, err := b.Ports.Take()
 	if err != nil {
 		return nil, "", err
 	}
@@ -168,16 +168,16 @@ func (b *bench) runNginx(ctx context.Context, name, inHTTP, inServer string) (d 
 http { access_log off; keepalive_requests 1000000000; %s server { listen %s reuseport; %s } }
 `, name, runtime.NumCPU(), inHTTP, host, inServer)
 	if os.Getuid() == 0 {
-		conf += "user root;\n" // the workers must be able to enter b.root
+		conf += "user root;\n" // the workers must be able to enter b.Dir
 	}
-	path := filepath.Join(b.root, name+".conf")
+	path := filepath.Join(b.Dir, name+".conf")
 	if err := os.WriteFile(path, []byte(conf), 0o644); err != nil {
 		return nil, "", err
 	}
-	if d, err = peer.Listening(ctx, path+".log", host, "/usr/sbin/nginx", "-p", b.root, "-e", "stderr", "-c", path); err != nil {
+	if d, err = peer.Listening(ctx, path+".log", host, "/usr/sbin/nginx", "-p", b.Dir, "-e", "stderr", "-c", path); err != nil {
 		return nil, "", err
 	}
-	b.stops = append(b.stops, d.Kill)
+	b.Defer(d.Kill)
 	return d, host, nil
 }
 
@@ -190,9 +190,9 @@ func (b *bench) preparePeer(ctx context.Context) error {
 	if err := e.Prepare(ctx, b.rows()); err != nil {
 		return err
 	}
-	b.stops = append(b.stops, func() {
+	b.Defer(func() {
 		if err := e.Remove(context.WithoutCancel(ctx)); err != nil {
-			fmt.Fprintf(os.Stderr, "bench-limit: removing the peer's bucket %s: %v\n", e.Container, err)
+			b.Logf("removing the peer's bucket %s: %v", e.Container, err)
 		}
 	})
 	b.add(contender{name: "peer"}, *e, nil)
@@ -204,36 +204,13 @@ func (b *bench) profile(ctx context.Context, c *contender, r load.Row) error {
 	if b.profiles == "" || c.profiled == nil {
 		return nil
 	}
-	if err := os.MkdirAll(b.profiles, 0o755); err != nil {
-		return err
-	}
-	var group errgroup.Group
+	hosts := map[string]string{}
 	for process, host := range c.profiled {
-		name := strings.ReplaceAll(strings.ToLower(caseName(r)), " ", "-") + "." + c.name + "." + process + ".pprof"
-		group.Go(func() error {
-			return download(fmt.Sprintf("http://%s/__profile__/profile?seconds=%g", host, b.length.Seconds()), filepath.Join(b.profiles, name))
-		})
+		hosts[filepath.Join(b.profiles, strings.ReplaceAll(strings.ToLower(caseName(r)), " ", "-")+"."+c.name+"."+process+".pprof")] = host
 	}
+	saved := make(chan error, 1)
+	go func() { saved <- load.Profile(hosts, b.Length) }()
 	r.MaxOps = 0 // the round must last as long as the profile
-	group.Go(func() error {
-		_, err := c.measure(ctx, r, b.length)
-		return err
-	})
-	return group.Wait()
-}
-
-func download(url, file string) error {
-	resp, err := http.Get(url)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return err
-	}
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("GET %s: %s: %s", url, resp.Status, body)
-	}
-	return os.WriteFile(file, body, 0o644)
+	_, err := c.measure(ctx, r, b.Length)
+	return errors.Join(err, <-saved)
 }

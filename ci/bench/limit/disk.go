@@ -1,4 +1,4 @@
-package main
+package limit
 
 import (
 	"context"
@@ -19,11 +19,11 @@ const copies = 3
 // waits for a sync of the file system. It computes no checksum and stores no metadata.
 func (b *bench) measureDisk(ctx context.Context, r load.Row, length time.Duration) (s load.Sample, err error) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(runtime.NumCPU())) // the clients do the servers' work
-	root, err := os.MkdirTemp(b.root, "disk")
+	root, err := os.MkdirTemp(b.Dir, "disk")
 	if err != nil {
 		return s, err
 	}
-	body, written, commit := load.RandomBytes(r.Size), make([]int, r.Clients), groupCommit{sync: b.flush}
+	body, written, commit := load.RandomBytes(r.Size), make([]int, r.Clients), groupCommit{sync: b.Sync}
 	e := load.Endpoint{CPU: func() time.Duration { return load.CPUTime(os.Getpid()) }}
 	s, err = e.Repeat(ctx, r, length, func(client int, first bool) error {
 		dir := filepath.Join(root, fmt.Sprint(client)) // so that the clients share no directory lock
@@ -42,7 +42,7 @@ func (b *bench) measureDisk(ctx context.Context, r load.Row, length time.Duratio
 	})
 	// Small files are kept, because ext4 allocates inodes slowly after many were deleted.
 	if r.Size >= 1<<20 {
-		err = errors.Join(err, os.RemoveAll(root), b.flush())
+		err = errors.Join(err, os.RemoveAll(root), b.Sync())
 	}
 	return s, err
 }

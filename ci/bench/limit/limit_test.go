@@ -1,8 +1,7 @@
-package main
+package limit
 
 import (
 	"errors"
-	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -36,13 +35,20 @@ func TestGroupCommitWaitsForALaterSync(t *testing.T) {
 func TestTargets(t *testing.T) {
 	b := &bench{options: options{cases: []string{"get-4k", "put-1m"}}}
 	for name, rates := range map[string][2]float64{"one-s3": {500, 59}, "nginx": {1000, 0}, "disk": {0, 100}, "peer": {200, 20}} {
-		c := &contender{name: name, rows: b.rows()}
+		c := &contender{name: name, rounds: make([]load.Samples, 2)}
 		for i, rate := range rates {
 			if rate > 0 {
-				c.rows[i].Rounds = []load.Sample{{Ops: 1, PerSec: rate, P50: time.Second, P99: 3 * time.Second}}
+				c.rounds[i] = load.Samples{{Ops: 1, PerSec: rate, P50: time.Second, P99: 3 * time.Second}}
 			}
 		}
 		b.all = append(b.all, c)
+	}
+	table := load.NewTable("case | ratio | measured | target | result")
+	b.addTargets(table, 0)
+	b.addTargets(table, 1)
+	var lines []string
+	for line := range strings.Lines(strings.TrimSpace(table.String())) {
+		lines = append(lines, strings.Trim(strings.Join(strings.Fields(line), " "), "| "))
 	}
 	require.Equal(t, []string{
 		"GET 4 KiB | one-s3 ÷ nginx | 50 % | at least 50 % | met",
@@ -50,22 +56,5 @@ func TestTargets(t *testing.T) {
 		"PUT 1 MiB | one-s3 ÷ disk | 59 % | at least 60 % | **missed**",
 		"PUT 1 MiB | one-s3 ÷ peer | 295 % | at least 200 % | met",
 		"PUT 1 MiB | one-s3: p99 ÷ median | 3.00 | under 3 | **missed**",
-	}, append(b.targets(0), b.targets(1)...))
-}
-
-func TestInvalidFlags(t *testing.T) {
-	for args, want := range map[string]string{
-		"--cases get-2k":                   "choose from get-4k",
-		"--contenders apache":              "choose from one-swift",
-		"--contenders disk --cases get-4k": "none applies",
-		"--large-mib 17592186044416":       "up to 5120",
-		"--rounds 0":                       "must be positive",
-		"--large-mib 12":                   "multiple of 8",
-		"--peer ftp://127.0.0.1 --peer-access-key a --peer-secret-key b": "plain HTTP URL",
-	} {
-		cmd := command()
-		cmd.SetOut(io.Discard)
-		cmd.SetArgs(strings.Fields(args))
-		require.ErrorContains(t, cmd.Execute(), want, args)
-	}
+	}, lines[2:])
 }

@@ -1,4 +1,7 @@
-// Package load measures a cluster through its Swift or S3 API. Clients repeat the same request
+// Package load is the harness of the benchmarks. A Run owns the flags, the temporary directory and the
+// processes of a benchmark, Alternate runs its rounds, and a Table prints their medians.
+//
+// An Endpoint measures a cluster through its Swift or S3 API. Clients repeat the same request
 // for a fixed time, each over one raw keep-alive connection, to use as little of a shared
 // machine as possible.
 package load

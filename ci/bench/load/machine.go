@@ -1,14 +1,10 @@
 package load
 
 import (
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -26,42 +22,23 @@ func CPUTime(pids ...int) (sum time.Duration) {
 }
 
 // PeakMemory returns the sum of the peak resident set sizes of running processes in bytes.
-func PeakMemory(pids ...int) (sum int64, err error) {
+func PeakMemory(pids ...int) (int64, error) { return memory("VmHWM:", pids) }
+
+// ResidentMemory returns the sum of the resident set sizes of running processes in bytes.
+func ResidentMemory(pids ...int) (int64, error) { return memory("VmRSS:", pids) }
+
+func memory(field string, pids []int) (sum int64, err error) {
 	for _, pid := range pids {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 		if err != nil {
 			return 0, err
 		}
-		_, rest, _ := strings.Cut(string(text), "VmHWM:")
+		_, rest, _ := strings.Cut(string(text), field)
 		var kilobytes int64
 		if _, err := fmt.Sscan(rest, &kilobytes); err != nil {
-			return 0, fmt.Errorf("peak memory of process %d: %w", pid, err)
+			return 0, fmt.Errorf("memory of process %d: %w", pid, err)
 		}
 		sum += kilobytes << 10
 	}
 	return sum, nil
-}
-
-// TempDir creates a subdirectory of parent and returns its absolute path. remove deletes it
-// and, as root, runs fstrim, so that a thinly provisioned disk gets the space back.
-func TempDir(parent, prefix string) (dir string, remove func(), err error) {
-	if parent, err = filepath.Abs(parent); err != nil {
-		return "", nil, err
-	}
-	if err := os.MkdirAll(parent, 0o755); err != nil {
-		return "", nil, err
-	}
-	dir, err = os.MkdirTemp(parent, prefix)
-	return dir, func() {
-		err := os.RemoveAll(dir)
-		if os.Getuid() == 0 {
-			syscall.Sync()
-			trim := exec.Command("fstrim", "--quiet-unsupported", parent)
-			trim.Stderr = os.Stderr
-			err = errors.Join(err, trim.Run())
-		}
-		if err != nil {
-			fmt.Fprintf(os.Stderr, "%s: freeing the space of %s: %v\n", prefix, dir, err)
-		}
-	}, err
 }

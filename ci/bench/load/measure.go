@@ -34,11 +34,9 @@ type Row struct {
 	Size    int // object size in bytes, or number of names in a listing
 	Clients int
 	MaxOps  int // if positive, a round ends after this many measured operations
-	Rounds  []Sample
 }
 
-// Name returns a description of the row.
-func (r Row) Name() string { return fmt.Sprintf("%s of %s with %d", r.Op, r.SizeName(), r.Clients) }
+func (r Row) String() string { return fmt.Sprintf("%s of %s with %d", r.Op, r.SizeName(), r.Clients) }
 
 // SizeName returns the size with its unit.
 func (r Row) SizeName() string {
@@ -53,12 +51,10 @@ func (r Row) SizeName() string {
 	return fmt.Sprintf("%d KiB", r.Size>>10)
 }
 
-// Median returns the median of the rounds.
-func (r Row) Median() Sample { return Samples(r.Rounds).Median() }
-
 // Endpoint is a cluster under measurement. Copies made after Prepare share its objects, so a
 // copy may reach the same cluster through another proxy or API.
 type Endpoint struct {
+	Name              string // in tables and messages
 	Host, Base, Token string // Base is the path of the account
 	// Hosts, if set, replaces Host: the clients of a round spread evenly over these addresses.
 	Hosts []string
@@ -88,6 +84,8 @@ type Endpoint struct {
 
 	contents map[int]*content // by size
 }
+
+func (e *Endpoint) String() string { return e.Name }
 
 // content is the body shared by all objects of one size, except for their first bytes.
 type content struct {
@@ -253,14 +251,44 @@ func (e *Endpoint) Measure(ctx context.Context, r Row, length time.Duration) (Sa
 	defer closeAll()
 	s, err := e.Repeat(ctx, r, length, func(i int, first bool) error { return e.runOnce(clients[i], r, first) })
 	if err != nil {
-		return Sample{}, fmt.Errorf("%s: %w", r.Name(), err)
+		return Sample{}, err
 	}
 	if r.Op == Put {
 		if err := e.cleanUp(ctx, clients, r.Size, cmp.Or(e.Retain, defaultRetain)); err != nil {
-			return Sample{}, fmt.Errorf("cleaning up after %s: %w", r.Name(), err)
+			return Sample{}, fmt.Errorf("cleaning up: %w", err)
 		}
 	}
 	return s, nil
+}
+
+// Request is a request and the response that it must get.
+type Request struct {
+	Method, Path, Header string // each line of Header ends in CRLF
+	Status               int
+	// Body is sent in a PUT. Otherwise it is the expected body of the response.
+	Body []byte
+}
+
+// MeasureRequests runs one round in which the clients send the requests that next returns.
+func (e *Endpoint) MeasureRequests(ctx context.Context, r Row, length time.Duration, next func(client int) Request) (Sample, error) {
+	clients, closeAll := e.clients(r.Clients)
+	defer closeAll()
+	return e.Repeat(ctx, r, length, func(i int, _ bool) error {
+		q, same := next(i), true
+		body, want := [][]byte{q.Body}, []byte(nil)
+		if q.Method != "PUT" {
+			body, want = nil, q.Body
+		}
+		got, err := clients[i].do(q.Method, q.Path, q.Header, body, func(piece []byte) {
+			if same {
+				want, same = bytes.CutPrefix(want, piece)
+			}
+		})
+		if err == nil && (got.status != q.Status || body == nil && (!same || len(want) > 0)) {
+			err = fmt.Errorf("%s %s: status %d instead of %d, or a wrong body of %d bytes", q.Method, q.Path, got.status, q.Status, got.length)
+		}
+		return err
+	})
 }
 
 // Repeat runs one round in which each client of r calls op repeatedly. It does not measure a

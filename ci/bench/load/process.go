@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -15,10 +16,7 @@ import (
 )
 
 // Process is a program that a benchmark has started, with its descendants.
-type Process struct {
-	PID int
-	Log string // the file that receives its output
-}
+type Process struct{ PID int }
 
 // Start starts cmd in its own process group, so that an interrupt from the terminal reaches only the benchmark.
 // Output that cmd does not redirect is appended to log. The process is killed when the run ends.
@@ -38,7 +36,8 @@ func (r *Run) Start(cmd *exec.Cmd, log string) (*Process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	p := &Process{PID: cmd.Process.Pid, Log: log}
+	p := &Process{PID: cmd.Process.Pid}
+	r.logs[log] = func() string { return lastProblems(log) }
 	r.Defer(func() {
 		p.Signal(syscall.SIGSTOP) // so that it starts no further child
 		p.Signal(syscall.SIGKILL) // its data is of no further use
@@ -74,10 +73,11 @@ func (p *Process) Signal(sig syscall.Signal) {
 	}
 }
 
-// Explain adds the end of the log to an error. It returns nil for nil.
-func (p *Process) Explain(err error) error {
-	text, _ := os.ReadFile(p.Log) // err matters more
-	return Unless(err == nil, "%w\n%s ends with:\n%s", err, p.Log, text[max(0, len(text)-2000):])
+// lastProblems returns the last lines of a log that are not at the level INFO.
+func lastProblems(log string) string {
+	text, _ := os.ReadFile(log) // the failure that it is to explain matters more
+	lines := slices.DeleteFunc(slices.Collect(strings.Lines(string(text))), func(line string) bool { return strings.Contains(line, " INFO ") })
+	return strings.Join(lines[max(0, len(lines)-20):], "")
 }
 
 // Await repeats try until it succeeds, and returns its last error after the timeout.

@@ -1,7 +1,10 @@
 package load
 
 import (
+	"context"
 	"fmt"
+	"math"
+	"runtime"
 	"slices"
 	"time"
 )
@@ -73,4 +76,30 @@ func Alternate[R, C any](r *Run, rows []R, contenders []C, measure func(R, C) (S
 		}
 	}
 	return results, nil
+}
+
+// Compare prepares the endpoints and measures the rows with them, as Alternate does.
+func (r *Run) Compare(ctx context.Context, rows []Row, endpoints ...*Endpoint) ([][]Samples, error) {
+	for _, e := range endpoints {
+		if err := e.Prepare(ctx, rows); err != nil {
+			return nil, fmt.Errorf("%s: %w", e, err)
+		}
+	}
+	return Alternate(r, rows, endpoints, func(row Row, e *Endpoint) (Sample, error) { return e.Measure(ctx, row, r.Length) })
+}
+
+// Print prints tables of medians, and how they were measured.
+func (r *Run) Print(tables ...*Table) {
+	for _, t := range tables {
+		fmt.Print(t)
+	}
+	fmt.Printf("Medians of %d alternating rounds of %v, on %d CPUs shared with the clients.\n", r.Rounds, r.Length, runtime.NumCPU())
+}
+
+// Ratio returns a ÷ b, or NaN, which a table shows as a dash, if either was not measured.
+func Ratio[T ~int64 | ~float64](a, b T) float64 {
+	if a == 0 || b == 0 {
+		return math.NaN()
+	}
+	return float64(a) / float64(b)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"apus/ci/interop/peer"
 )
 
 // A Benchmark declares its flags and requirements on r, and returns the function that measures.
@@ -30,26 +33,34 @@ type Run struct {
 	// Dir is the absolute path of a new directory, which is removed after the run unless Keep is set.
 	Dir  string
 	Keep bool
+	// Ports allocates the ports of servers on loopback.
+	Ports *peer.Ports
 
 	name         string
 	requirements []func() error
 	cleanups     []func()
 	missed       []string
+	programs     *peer.Binaries
+	logs         map[string]func() string // by file or directory; each returns the lines that may explain a failure
 }
 
 // Main runs a benchmark until it ends or a signal arrives, and exits with status 1 if it fails.
-func Main(name string, b Benchmark, args []string) {
+// It returns false if it has only printed the help.
+func Main(name string, b Benchmark, args []string) bool {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	defer stop()
-	if err := Execute(ctx, name, b, args); err != nil && !errors.Is(err, pflag.ErrHelp) {
+	err := Execute(ctx, name, b, args)
+	if err != nil && !errors.Is(err, pflag.ErrHelp) {
 		fmt.Fprintf(os.Stderr, "bench-%s: %v\n", name, err)
 		os.Exit(1)
 	}
+	return err == nil
 }
 
 // Execute parses the flags, checks the requirements, runs the benchmark and cleans up. A missed target is an error.
 func Execute(ctx context.Context, name string, b Benchmark, args []string) (err error) {
-	r := &Run{name: name, Flags: pflag.NewFlagSet("go run ./ci/bench "+name, pflag.ContinueOnError)}
+	r := &Run{name: name, Ports: peer.NewPorts(), logs: map[string]func() string{}}
+	r.Flags = pflag.NewFlagSet("go run ./ci/bench "+name, pflag.ContinueOnError)
 	parent := r.Flags.String("dir", "out", "directory on the disk to measure; a temporary subdirectory is created and removed")
 	measure := b(r)
 	if err := r.Flags.Parse(args); err != nil {
@@ -72,7 +83,14 @@ func Execute(ctx context.Context, name string, b Benchmark, args []string) (err 
 		return err
 	}
 	defer r.cleanUp()
-	if err = measure(ctx); len(r.missed) > 0 {
+	if err = measure(ctx); err != nil && ctx.Err() == nil {
+		for _, log := range slices.Sorted(maps.Keys(r.logs)) {
+			if text := r.logs[log](); text != "" {
+				r.Logf("from %s:\n%s", log, text)
+			}
+		}
+	}
+	if len(r.missed) > 0 {
 		err = errors.Join(err, errors.New("target missed: "+strings.Join(r.missed, "; ")))
 	}
 	return err

@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"slices"
-	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"apus/ci/interop/peer"
+	"apus/impl/host"
 )
 
 const (
@@ -47,16 +46,9 @@ func (e *Endpoint) SlowReaders(ctx context.Context, readers int, proxy *peer.Dae
 	}
 	group.Go(func() error {
 		return every(reading, slowPause, func() error {
-			var current int64
-			for _, pid := range proxy.PIDs() {
-				n, err := residentMemory(pid)
-				if err != nil {
-					return err
-				}
-				current += n
-			}
+			current, err := ResidentMemory(proxy.PIDs()...)
 			peak = max(peak, current)
-			return nil
+			return err
 		})
 	})
 	if err := group.Wait(); err != nil {
@@ -71,10 +63,7 @@ func every(ctx context.Context, pause time.Duration, do func() error) error {
 		if err := do(); err != nil {
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		_ = host.Sleep(ctx, pause) // the loop ends with ctx
 	}
 	return nil
 }
@@ -112,18 +101,4 @@ func (e *Endpoint) readSlowly(ctx context.Context, pause time.Duration) error {
 		_, err := io.ReadFull(in, buf)
 		return err
 	})
-}
-
-// residentMemory returns the resident set size of a process in bytes.
-func residentMemory(pid int) (int64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
-	if err != nil {
-		return 0, err
-	}
-	f := bytes.Fields(b)
-	if len(f) < 2 {
-		return 0, fmt.Errorf("cannot parse /proc/%d/statm: %q", pid, b)
-	}
-	pages, err := strconv.ParseInt(string(f[1]), 10, 64)
-	return pages * int64(os.Getpagesize()), err
 }

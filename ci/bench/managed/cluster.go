@@ -68,13 +68,13 @@ func (c *cluster) boot(ctx context.Context, r *load.Run, m *machine) error {
 			return err
 		}
 	}
-	return m.processes[0].Explain(load.Await(ctx, 50*time.Millisecond, c.timeout, func() error {
+	return load.Await(ctx, 50*time.Millisecond, c.timeout, func() error {
 		conn, err := net.DialTimeout("tcp", net.JoinHostPort(m.ip, agentPort), time.Second)
 		if err != nil {
 			return err
 		}
 		return conn.Close()
-	}))
+	})
 }
 
 // checkHealthy returns an error unless the status shows a policy and no problem.

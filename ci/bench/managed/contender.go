@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"apus/ci/bench/load"
-	"apus/ci/interop/peer"
 	"apus/impl/host"
 )
 
@@ -42,7 +41,7 @@ func (c *contender) String() string { return c.name }
 // newContender creates three machines on the bridge. number distinguishes their addresses from those of other contenders.
 func newContender(r *load.Run, name string, number int) (c *contender, err error) {
 	c = &contender{name: name, base: load.Endpoint{LengthOnly: true, Retain: math.MaxInt64}}
-	c.base.CPU, c.base.Flush = c.cpu, func() error { return peer.FS().SyncAll(r.Dir) }
+	c.base.CPU, c.base.Flush = c.cpu, r.Sync
 	if c.machines, err = newMachines(r, name); err != nil {
 		return nil, err
 	}
@@ -88,16 +87,6 @@ func (c *contender) signal(sig syscall.Signal) {
 			p.Signal(sig)
 		}
 	}
-}
-
-// explain adds the ends of the machines' logs to an error.
-func (c *contender) explain(ctx context.Context, err error) error {
-	for _, m := range c.machines {
-		if len(m.processes) > 0 && ctx.Err() == nil {
-			err = m.processes[0].Explain(err)
-		}
-	}
-	return err
 }
 
 // prepare waits until the contender serves, measures its idle CPU use, and stores what the rows read.

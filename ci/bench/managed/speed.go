@@ -111,10 +111,9 @@ func (b *speed) run(ctx context.Context) error {
 	b.limitWrites()
 	results, err := load.Alternate(b.Run, b.rows, b.all, func(r row, c *contender) (load.Sample, error) {
 		if err := b.warmUp(ctx, r, c); err != nil {
-			return load.Sample{}, c.explain(ctx, err)
+			return load.Sample{}, err
 		}
-		s, err := b.measure(ctx, r, c, b.Length, func() error { return c.awaitQuiet(ctx, b.Run) })
-		return s, c.explain(ctx, err)
+		return b.measure(ctx, r, c, b.Length, func() error { return c.awaitQuiet(ctx, b.Run) })
 	})
 	if err != nil {
 		return err
@@ -160,7 +159,7 @@ func (b *speed) start(ctx context.Context) error {
 			err = c.prepare(ctx, b.rows, b.fill)
 		}
 		if err != nil {
-			return c.explain(ctx, fmt.Errorf("%s: %w", c, err))
+			return fmt.Errorf("%s: %w", c, err)
 		}
 		for _, m := range c.machines {
 			if b.hold {
@@ -296,7 +295,7 @@ func (b *speed) print(results [][]load.Samples) {
 			contention.Add(c, many[n]/one[n])
 		}
 	}
-	fmt.Printf("%s%sMedians of %d alternating rounds of %v, on %d CPUs shared with the clients.\n", rates, contention, b.Rounds, b.Length, runtime.NumCPU())
+	b.Print(rates, contention)
 	if b.all[len(b.all)-1].base.TLS != nil {
 		fmt.Println("The clients of other-tls use HTTPS, because it has one port. All other clients use HTTP.")
 	}

@@ -1,4 +1,4 @@
-package main
+package sharding
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"apus/ci/bench/load"
 	"apus/ci/interop/peer"
 )
 
@@ -24,7 +25,7 @@ func (c cost) String() string {
 }
 
 func (b *bench) compareCleaving(ctx context.Context) error {
-	database := filepath.Join(b.root, "cleave.db")
+	database := filepath.Join(b.Dir, "cleave.db")
 	if err := (names{b.cleaveRows}).build(ctx, database, cleaveShards); err != nil {
 		return err
 	}
@@ -65,8 +66,8 @@ func (b *bench) cleave(ctx context.Context, m peer.Implementation, database stri
 // pass runs the sharder of a node once, which must finish that node's replica.
 func (b *bench) pass(ctx context.Context, c *cluster, m peer.Implementation, node int) (cost, error) {
 	n := c.Layout.Nodes[node]
-	args := append(b.bin.Command(m, n.SwiftDir, "container-sharder"), c.SharderConf(node), "once", "-v")
-	cmd, servers := exec.CommandContext(ctx, args[0], args[1:]...), cpuTime(c.PIDs()...)
+	args := append(c.Programs.Command(m, n.SwiftDir, "container-sharder"), c.SharderConf(node), "once", "-v")
+	cmd, servers := exec.CommandContext(ctx, args[0], args[1:]...), load.CPUTime(c.PIDs()...)
 	out, err := cmd.CombinedOutput()
 	if err == nil && c.sharded() != node+1 {
 		err = fmt.Errorf("%d replicas are sharded", c.sharded())
@@ -74,7 +75,7 @@ func (b *bench) pass(ctx context.Context, c *cluster, m peer.Implementation, nod
 	if err != nil {
 		return cost{}, fmt.Errorf("the sharder of %s on %s: %w\n%s", m, n.Name, err, out)
 	}
-	cpu := cpuTime(c.PIDs()...) - servers + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	cpu := load.CPUTime(c.PIDs()...) - servers + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	text, err := os.ReadFile(filepath.Join(n.ConfDir, "recon", "container.recon"))
 	if err != nil {
 		return cost{}, err

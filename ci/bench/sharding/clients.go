@@ -1,4 +1,4 @@
-package main
+package sharding
 
 import (
 	"context"
@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"apus/impl/host"
 )
 
 const (
@@ -57,7 +59,7 @@ func (l *clients) putObjects(ctx context.Context, ticks <-chan time.Time) error 
 
 // listPages reads pages from random markers until ctx ends. No page may skip or repeat an initial name.
 func (l *clients) listPages(ctx context.Context) error {
-	for turn := 1; sleep(ctx, listPause) == nil; turn++ {
+	for turn := 1; host.Sleep(ctx, listPause) == nil; turn++ {
 		limit := smallPage
 		if turn%largeEvery == 0 {
 			limit = largePage
@@ -103,15 +105,6 @@ func (l *clients) addedNames() []string { return slices.Sorted(maps.Keys(l.added
 // rate waits for the given time, and returns the PUTs per second meanwhile.
 func (l *clients) rate(ctx context.Context, length time.Duration) (float64, error) {
 	before, begun := l.put.Load(), time.Now()
-	err := sleep(ctx, length)
+	err := host.Sleep(ctx, length)
 	return float64(l.put.Load()-before) / time.Since(begun).Seconds(), err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

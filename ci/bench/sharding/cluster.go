@@ -1,4 +1,4 @@
-package main
+package sharding
 
 import (
 	"context"
@@ -7,11 +7,9 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
-	"time"
 
+	"apus/ci/bench/load"
 	"apus/ci/interop/peer"
 	"apus/ci/tenants"
 	"apus/impl/swift"
@@ -22,33 +20,25 @@ const replicas = 3
 
 // cluster has a replica of the container on each of its nodes. Its proxy is always that of apus.
 type cluster struct {
-	*peer.Cluster
+	load.Cluster
 	session *tenants.Session
 	files   []string // the container's databases, without an epoch
 }
 
-// start starts a cluster whose nodes run m, with copies of a database. The caller must call Down.
+// start starts a cluster whose nodes run m, with copies of a database.
 func (b *bench) start(ctx context.Context, name string, m peer.Implementation, database string, rows int, sharder ...string) (*cluster, error) {
-	up, err := peer.Up(ctx, b.bin.Quiet(), b.ports, peer.Plan{
-		Dir: filepath.Join(b.root, name), Replicas: replicas, OneProcess: true,
-		Storage: slices.Repeat([]peer.Implementation{m}, replicas), Proxies: []peer.Implementation{peer.Apus},
-		Tune: func(l *layout.Cluster) {
-			l.PartPower = 3 // few suffix directories to create
-			l.Default[slices.Index(l.Default, "log_level = INFO")] = "log_level = WARNING"
-		},
-	})
+	plan := b.Plan(name, m, replicas, replicas)
+	plan.Proxies, plan.Default = []peer.Implementation{peer.Apus}, load.ServerOptions(0, "WARNING")
+	plan.Tune = func(l *layout.Cluster) { l.PartPower = 3 } // few suffix directories to create
+	up, err := b.Up(ctx, plan)
 	if err != nil {
 		return nil, err
 	}
 	c := &cluster{Cluster: up}
-	if err = c.ConfigureSharding(ctx, b.ports, append(sharder, "log_level = INFO")...); err == nil {
-		err = c.fill(database, rows)
-	}
-	if err != nil {
-		c.Down()
+	if err := c.ConfigureSharding(ctx, b.Ports, append(sharder, "log_level = INFO")...); err != nil {
 		return nil, err
 	}
-	return c, nil
+	return c, c.fill(database, rows)
 }
 
 func (c *cluster) fill(database string, rows int) error {
@@ -68,7 +58,7 @@ func (c *cluster) fill(database string, rows int) error {
 	if err := install(database, rows, c.files); err != nil {
 		return err
 	}
-	if c.session, err = tenants.Login(c.Auth[0], "test:tester", "testing"); err != nil {
+	if c.session, err = tenants.Login(c.Auth[0], load.User, load.Key); err != nil {
 		return err
 	}
 	_, _, err = c.do(http.MethodPut, "-other") // creates the account
@@ -141,33 +131,4 @@ func (c *cluster) databaseBytes() (size int64) {
 		}
 	}
 	return size
-}
-
-// cpuTime returns the CPU time of running processes and of their children that have ended.
-func cpuTime(pids ...int) (sum time.Duration) {
-	const tick = 10 * time.Millisecond
-	for _, pid := range pids {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		if err != nil {
-			continue // a child that has just ended
-		}
-		_, rest, _ := strings.Cut(string(text), ") ")
-		for _, field := range strings.Fields(rest)[11:15] {
-			ticks, _ := strconv.Atoi(field) // the kernel writes numbers
-			sum += time.Duration(ticks) * tick
-		}
-	}
-	return sum
-}
-
-// peakMemory returns the largest resident size that a running process has had, in bytes.
-func peakMemory(pid int) (int64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, err
-	}
-	var kib int64
-	_, rest, _ := strings.Cut(string(text), "VmHWM:")
-	_, err = fmt.Sscan(rest, &kib)
-	return kib << 10, err
 }

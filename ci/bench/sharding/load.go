@@ -1,4 +1,4 @@
-package main
+package sharding
 
 import (
 	"context"
@@ -13,7 +13,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"apus/ci/bench/load"
 	"apus/ci/interop/peer"
+	"apus/impl/host"
 )
 
 const (
@@ -28,7 +30,7 @@ const (
 func (b *bench) shardUnderLoad(ctx context.Context) error {
 	fmt.Printf("Sharding %d rows into %d shards, with %d clients that offer %d PUTs/s and one that lists; sharders at nice %d\n",
 		b.rows, loadShards, b.clients, b.rate, b.nice)
-	initial, database, begun := names{b.rows}, filepath.Join(b.root, "load.db"), time.Now()
+	initial, database, begun := names{b.rows}, filepath.Join(b.Dir, "load.db"), time.Now()
 	if err := initial.build(ctx, database, 0); err != nil {
 		return err
 	}
@@ -37,16 +39,12 @@ func (b *bench) shardUnderLoad(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer c.Down()
 	if err := os.Remove(database); err != nil {
 		return err
 	}
 	note("building three replicas", "%.0f s, %d MB each", time.Since(begun).Seconds(), c.databaseBytes()/1e6)
 	l := &clients{cluster: c, initial: initial, added: map[string]bool{}, pages: map[int][]time.Duration{}}
-	if err := b.runLoad(ctx, l); err != nil {
-		return fmt.Errorf("%w\n%s", err, c.Logs())
-	}
-	return nil
+	return b.runLoad(ctx, l)
 }
 
 func (b *bench) runLoad(ctx context.Context, l *clients) error {
@@ -83,7 +81,7 @@ func (b *bench) runLoad(ctx context.Context, l *clients) error {
 	}
 	var peak int64
 	for _, d := range sharders {
-		size, err := peakMemory(d.PID())
+		size, err := load.PeakMemory(d.PID())
 		if err != nil {
 			return fmt.Errorf("the memory of a sharder: %w", err)
 		}
@@ -108,7 +106,7 @@ func (c *cluster) startAll(name string) (all []*peer.Daemon, err error) {
 
 // measure takes the baseline, starts the sharders, and watches the clients until all replicas are sharded.
 func (b *bench) measure(ctx context.Context, l *clients) ([]*peer.Daemon, error) {
-	if err := sleep(ctx, b.window); err != nil {
+	if err := host.Sleep(ctx, b.window); err != nil {
 		return nil, err
 	}
 	l.takePages()
@@ -143,11 +141,11 @@ func (b *bench) measure(ctx context.Context, l *clients) ([]*peer.Daemon, error)
 	took, pages := time.Since(begun), l.takePages()
 	note("time to shard all replicas", "%.0f s, %.1f s per million rows", took.Seconds(), took.Seconds()*1e6/float64(b.rows))
 	for i, d := range sharders {
-		note(fmt.Sprint("CPU time of sharder ", i+1), "%.1f s", cpuTime(d.PID()).Seconds())
+		note(fmt.Sprint("CPU time of sharder ", i+1), "%.1f s", load.CPUTime(d.PID()).Seconds())
 	}
 	lowest := slices.Min(rates)
 	b.check(lowest >= rateTarget*baseline, "lowest PUT rate", "%.0f/s, %.2f of that before (target %.2f); median %.0f/s",
-		lowest, lowest/baseline, rateTarget, slices.Sorted(slices.Values(rates))[len(rates)/2])
+		lowest, lowest/baseline, rateTarget, load.Median(rates))
 	notePages("during sharding", pages)
 	if len(pages[smallPage]) == 0 {
 		return nil, fmt.Errorf("no page was listed in %v", took)
@@ -180,7 +178,7 @@ func (c *cluster) awaitCount(ctx context.Context, want int) error {
 		if time.Since(begun) > countTimeout {
 			return fmt.Errorf("the container has %s objects instead of %d after %v", got, want, countTimeout)
 		}
-		if err := sleep(ctx, time.Second); err != nil {
+		if err := host.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 	}

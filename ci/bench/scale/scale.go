@@ -1,13 +1,12 @@
-// Command scale measures whether the CPU time per object grows with the number of objects on a
+// Package scale measures whether the CPU time per object grows with the number of objects on a
 // device, and how much memory a node and a proxy need. It prints Markdown tables. A missed
 // target is reported but is not an error.
 //
-//	make bench-scale
 //	make bench-scale ARGS="--small 2000 --large 20000 --readers 0"
 //
 // The cluster has a proxy and two nodes, which run separately. Each node has one device with
 // a replica of every object, so that the replicator has a peer to compare with. The objects
-// have 64 bytes and share one container. At both counts the command measures:
+// have 64 bytes and share one container. At both counts the benchmark measures:
 //
 //   - the last PUTs before the count is reached;
 //   - GETs of random objects;
@@ -19,24 +18,20 @@
 // servers, its replicator and its auditor: an upper bound for one process that runs them all.
 //
 // Finally, 1,000 clients read an object of 1 GiB slowly while the proxy's memory is monitored.
-package main
+package scale
 
 import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"apus/ci/bench/load"
 	"apus/ci/interop/peer"
@@ -44,7 +39,7 @@ import (
 )
 
 type options struct {
-	binary, dir           string
+	dir                   string
 	small, large, readers int
 }
 
@@ -60,29 +55,15 @@ const (
 	maxProxyMemory = 300 << 20
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	defer stop()
-	if err := command().ExecuteContext(ctx); err != nil {
-		fmt.Fprintln(os.Stderr, "bench-scale:", err)
-		os.Exit(1)
-	}
-}
-
-func command() *cobra.Command {
-	var o options
-	cmd := &cobra.Command{
-		Use: "scale", Short: "Measure CPU time per object and memory as a device fills",
-		Args: cobra.NoArgs, SilenceUsage: true, SilenceErrors: true,
-		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), o) },
-	}
-	f := cmd.Flags()
-	f.StringVar(&o.binary, "binary", "bin/apus", "apus binary to measure")
-	f.StringVar(&o.dir, "dir", "out", "directory on the disk to measure; a temporary subdirectory is created and removed")
-	f.IntVar(&o.small, "small", 10_000, "number of objects on a device at the first measurement")
-	f.IntVar(&o.large, "large", 500_000, "number of objects on a device at the second measurement; a million take 28 GiB")
-	f.IntVar(&o.readers, "readers", 1000, "clients that read 1 GiB slowly while the proxy's memory is monitored; 0 skips this")
-	return cmd
+// Benchmark declares the flags of the benchmark and returns it.
+func Benchmark(r *load.Run) func(context.Context) error {
+	b := &bench{Run: r}
+	r.BinaryFlag()
+	r.IntFlag(&b.small, "small", 10_000, 1000, "number of objects on a device at the first measurement")
+	r.IntFlag(&b.large, "large", 500_000, 2000, "number of objects on a device at the second measurement; a million take 28 GiB")
+	r.IntFlag(&b.readers, "readers", 1000, 0, "clients that read 1 GiB slowly while the proxy's memory is monitored; 0 skips this")
+	r.Require(func() error { return load.Unless(b.large >= 2*b.small, "--large must be at least twice --small") })
+	return b.run
 }
 
 // checkSpace returns an error if the file system has too few free inodes or bytes.
@@ -103,44 +84,11 @@ func (o options) checkSpace(fs syscall.Statfs_t) error {
 	return nil
 }
 
-func run(ctx context.Context, o options) error {
-	if o.small < 1000 || o.large < 2*o.small || o.readers < 0 {
-		return errors.New("--small must be at least 1000, --large at least twice --small, and --readers must not be negative")
-	}
-	dir, remove, err := load.TempDir(o.dir, "bench-scale")
-	if err != nil {
-		return err
-	}
-	defer remove()
-	var fs syscall.Statfs_t
-	if err := syscall.Statfs(dir, &fs); err != nil {
-		return err
-	}
-	if err := o.checkSpace(fs); err != nil {
-		return err
-	}
-	b := &bench{options: o}
-	if b.bin, err = peer.Prebuilt(o.binary, dir); err != nil {
-		return err
-	}
-	plan := load.Plan(filepath.Join(dir, "cluster"), nodes, nodes)
-	plan.OneProcess, plan.Tune = false, func(l *layout.Cluster) { l.PartPower = partPower }
-	if b.cluster, err = peer.Up(ctx, b.bin, peer.NewPorts(), plan); err != nil {
-		return err
-	}
-	defer b.cluster.Down()
-	if err := b.run(ctx); err != nil {
-		return fmt.Errorf("%w\n%s", err, b.cluster.Logs())
-	}
-	return nil
-}
-
 // bench is one run.
 type bench struct {
+	*load.Run
 	options
-	bin      *peer.Binaries
-	cluster  *peer.Cluster
-	endpoint *load.Endpoint
+	cluster  load.Cluster
 	nodePIDs []int // the first node's manager and worker
 	stored   int
 }
@@ -152,6 +100,19 @@ type result struct {
 }
 
 func (b *bench) run(ctx context.Context) (err error) {
+	var fs syscall.Statfs_t
+	b.dir = filepath.Dir(b.Dir)
+	if err := syscall.Statfs(b.dir, &fs); err != nil {
+		return err
+	}
+	if err := b.checkSpace(fs); err != nil {
+		return err
+	}
+	plan := b.Plan("cluster", peer.Apus, nodes, nodes)
+	plan.OneProcess, plan.Tune = false, func(l *layout.Cluster) { l.PartPower = partPower }
+	if b.cluster, err = b.Up(ctx, plan); err != nil {
+		return err
+	}
 	var others []int
 	for node := nodes - 1; node >= 0; node-- { // restart each node as "apus node", the first one last
 		b.cluster.End(node, false)
@@ -160,13 +121,8 @@ func (b *bench) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if b.endpoint, err = load.Login(b.cluster.Auth[0], "test:tester", "testing"); err != nil {
-		return err
-	}
-	b.endpoint.Retain = math.MaxInt64
-	b.endpoint.CPU = func() time.Duration { return load.CPUTime(b.cluster.PIDs()...) }
-	b.endpoint.Flush = func() error { return peer.FS().SyncAll(b.cluster.Dir) }
-	if err := b.endpoint.Prepare(ctx, []load.Row{{Op: load.Put, Size: objectSize}}); err != nil {
+	b.cluster.Retain, b.cluster.Flush = math.MaxInt64, b.Sync
+	if err := b.cluster.Prepare(ctx, []load.Row{{Op: load.Put, Size: objectSize}}); err != nil {
 		return err
 	}
 	pids := b.cluster.PIDs() // in start order, each process after its children
@@ -183,7 +139,7 @@ func (b *bench) run(ctx context.Context) (err error) {
 	if b.readers == 0 {
 		return nil
 	}
-	peak, err := b.endpoint.SlowReaders(ctx, b.readers, b.cluster.Proxies[0])
+	peak, err := b.cluster.SlowReaders(ctx, b.readers, b.cluster.Proxies[0])
 	if err == nil {
 		fmt.Printf("Peak memory of the proxy with %d slow readers: %d MiB; target under %d MiB: %s.\n",
 			b.readers, peak>>20, maxProxyMemory>>20, load.Verdict(peak < maxProxyMemory))
@@ -194,10 +150,10 @@ func (b *bench) run(ctx context.Context) (err error) {
 // fill stores objects until there are count, and returns the CPU time per PUT.
 func (b *bench) fill(ctx context.Context, count int) (time.Duration, error) {
 	row := load.Row{Op: load.Put, Size: objectSize, Clients: clients, MaxOps: count - b.stored - clients}
-	s, err := b.endpoint.Measure(ctx, row, math.MaxInt64)
+	s, err := b.cluster.Measure(ctx, row, math.MaxInt64)
 	if err == nil {
 		b.stored = count
-		fmt.Fprintf(os.Stderr, "bench-scale: %d objects, %.0f PUTs/s\n", count, s.PerSec)
+		b.Logf("%d objects, %.0f PUTs/s", count, s.PerSec)
 	}
 	return s.CPU, err
 }
@@ -210,7 +166,7 @@ func (b *bench) measure(ctx context.Context, count int) (r result, err error) {
 			return r, err
 		}
 	}
-	get, err := b.endpoint.Measure(ctx, load.Row{Op: load.GetAny, Size: objectSize, Clients: clients}, getLength)
+	get, err := b.cluster.Measure(ctx, load.Row{Op: load.GetAny, Size: objectSize, Clients: clients}, getLength)
 	if err != nil {
 		return r, err
 	}
@@ -243,7 +199,7 @@ func (b *bench) pass(ctx context.Context, daemon string) (cpu time.Duration, mem
 		return 0, 0, err
 	}
 	var log bytes.Buffer
-	cmd, before := exec.CommandContext(ctx, b.bin.Path("apus"), daemon, conf, "--once"), b.endpoint.CPU()
+	cmd, before := exec.CommandContext(ctx, b.cluster.Programs.Path("apus"), daemon, conf, "--once"), b.cluster.CPU()
 	cmd.Stdout, cmd.Stderr = &log, &log
 	if err := cmd.Start(); err != nil {
 		return 0, 0, err
@@ -262,7 +218,7 @@ func (b *bench) pass(ctx context.Context, daemon string) (cpu time.Duration, mem
 			if err != nil {
 				return 0, 0, fmt.Errorf("%w\n%s", err, &log)
 			}
-			return b.endpoint.CPU() - before + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), memory, nil
+			return b.cluster.CPU() - before + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), memory, nil
 		}
 	}
 }
@@ -290,20 +246,17 @@ func (b *bench) checkPass(daemon string) error {
 }
 
 func (b *bench) print(small, large result) {
-	var cpu, memory []string
+	counts := fmt.Sprintf("%d objects | %d objects", b.small, b.large)
+	cpu, memory := load.NewTable("CPU µs per object | "+counts+" | ratio | target | result"), load.NewTable("peak memory, MiB | "+counts+" | target | result")
 	for i, name := range []string{"PUT", "GET", "replicator pass after the PUTs", "replicator pass in sync", "auditor pass"} {
-		growth := float64(large.cpu[i]) / float64(small.cpu[i])
-		cpu = append(cpu, fmt.Sprintf("%s | %.1f | %.1f | %.2f | at most %.1f | %s", name,
-			small.cpu[i].Seconds()*1e6, large.cpu[i].Seconds()*1e6, growth, maxGrowth, load.Verdict(growth <= maxGrowth)))
+		growth := load.Ratio(large.cpu[i], small.cpu[i])
+		cpu.Add(name, small.cpu[i].Seconds()*1e6, large.cpu[i].Seconds()*1e6, growth, fmt.Sprint("at most ", maxGrowth), load.Verdict(growth <= maxGrowth))
 	}
 	var sum [2]int64
 	for i, name := range []string{"servers", "replicator", "auditor"} {
-		memory = append(memory, fmt.Sprintf("%s | %d | %d | | ", name, small.memory[i]>>20, large.memory[i]>>20))
+		memory.Add(name, small.memory[i]>>20, large.memory[i]>>20)
 		sum[0], sum[1] = sum[0]+small.memory[i], sum[1]+large.memory[i]
 	}
-	memory = append(memory, fmt.Sprintf("node: the sum | %d | %d | under %d | %s",
-		sum[0]>>20, sum[1]>>20, maxNodeMemory>>20, load.Verdict(max(sum[0], sum[1]) < maxNodeMemory)))
-	counts := fmt.Sprintf("%d objects | %d objects", b.small, b.large)
-	load.PrintTable(os.Stdout, "CPU µs per object | "+counts+" | ratio | target | result", 1, cpu)
-	load.PrintTable(os.Stdout, "peak memory, MiB | "+counts+" | target | result", 1, memory)
+	memory.Add("node: the sum", sum[0]>>20, sum[1]>>20, fmt.Sprint("under ", maxNodeMemory>>20), load.Verdict(max(sum[0], sum[1]) < maxNodeMemory))
+	fmt.Printf("%s%s", cpu, memory)
 }
