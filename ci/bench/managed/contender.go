@@ -17,11 +17,10 @@ const (
 	// serveTimeout limits the wait for a contender that has started or resumed.
 	serveTimeout = 5 * time.Minute
 	// A contender is quiet when it uses at most quietMargin cores more than when idle, for two windows in a row.
-	// After quietTimeout it is measured anyway, with a warning.
-	quietWindow, quietTimeout = 400 * time.Millisecond, 15 * time.Second
-	quietMargin               = 0.1
-	probeBucket               = "probe"
-	probesPerMachine          = 4
+	quietWindow      = 400 * time.Millisecond
+	quietMargin      = 0.1
+	probeBucket      = "probe"
+	probesPerMachine = 4
 )
 
 // contender is a cluster under measurement.
@@ -149,13 +148,13 @@ func (c *contender) cores(ctx context.Context) float64 {
 	return float64(c.cpu()-before) / float64(time.Since(begun))
 }
 
-// awaitQuiet waits until the contender has finished its background work, such as elections and deferred writes.
-func (c *contender) awaitQuiet(ctx context.Context, r *load.Run) error {
+// awaitQuiet waits until c has finished its background work, such as elections and deferred writes.
+func (b *speed) awaitQuiet(ctx context.Context, c *contender) error {
 	for begun, quiet := time.Now(), 0; quiet < 2 && ctx.Err() == nil; {
 		if cores := c.cores(ctx); cores <= c.idleCores+quietMargin {
 			quiet++
-		} else if quiet = 0; time.Since(begun) > quietTimeout {
-			r.Logf("warning: %s still uses %.2f cores without requests; it used %.2f when idle", c, cores, c.idleCores)
+		} else if quiet = 0; time.Since(begun) > b.settle {
+			b.Logf("warning: %s still uses %.2f cores without requests; it used %.2f when idle", c, cores, c.idleCores)
 			break
 		}
 	}

@@ -69,6 +69,7 @@ type speed struct {
 	other, against, profiles string
 	otherModes               []string
 	fill, writeGiB           int
+	settle                   time.Duration
 	hold                     bool
 	rows                     []row
 	all                      []*contender
@@ -85,6 +86,7 @@ func Speed(r *load.Run) func(context.Context) error {
 	r.ProgramFlag(&b.other, "other", "", "also measure this distributed server, which takes MinIO's command line")
 	r.Flags.StringSliceVar(&b.otherModes, "other-modes", []string{"plain", "tls"}, "run --other without TLS (plain), with it (tls), or both")
 	r.ProgramFlag(&b.against, "against", "", "also measure this other apus binary")
+	r.DurationFlag(&b.settle, "settle", 15*time.Second, "longest wait for a contender to become quiet; it is then measured anyway, with a warning")
 	r.IntFlag(&b.fill, "fill", 0, 0, "small objects to store first; 12000 write to 95 % of the 4,096 partitions")
 	r.IntFlag(&b.writeGiB, "write-gib", 14, 1, "end the rounds of put-1m and put-16m early, so that together they write about this much to disk")
 	r.Flags.StringVar(&b.profiles, "profiles", "", "directory for CPU profiles of the apus nodes, taken in an extra round of each row")
@@ -113,7 +115,7 @@ func (b *speed) run(ctx context.Context) error {
 		if err := b.warmUp(ctx, r, c); err != nil {
 			return load.Sample{}, err
 		}
-		return b.measure(ctx, r, c, b.Length, func() error { return c.awaitQuiet(ctx, b.Run) })
+		return b.measure(ctx, r, c, b.Length, func() error { return b.awaitQuiet(ctx, c) })
 	})
 	if err != nil {
 		return err
@@ -193,7 +195,7 @@ func (b *speed) pause(ctx context.Context) error {
 	if b.running == nil {
 		return nil
 	}
-	err := b.running.awaitQuiet(ctx, b.Run)
+	err := b.awaitQuiet(ctx, b.running)
 	b.running.signal(syscall.SIGSTOP)
 	return err
 }
@@ -211,7 +213,7 @@ func (b *speed) warmUp(ctx context.Context, r row, c *contender) error {
 			return err
 		}
 	}
-	if err := c.awaitQuiet(ctx, b.Run); err != nil || r.MaxOps > 0 || r.kind == deleteObject || r.kind == deleteVersion {
+	if err := b.awaitQuiet(ctx, c); err != nil || r.MaxOps > 0 || r.kind == deleteObject || r.kind == deleteVersion {
 		return err // a round of DELETEs begins with its own unmeasured PUTs
 	}
 	_, err := b.measure(ctx, r, c, b.Length/4, nil)
@@ -259,7 +261,7 @@ func (b *speed) profile(ctx context.Context) error {
 func (b *speed) profileRound(ctx context.Context, r row, c *contender, hosts map[string]string) error {
 	saved := make(chan error, 1)
 	begin := func() error {
-		err := c.awaitQuiet(ctx, b.Run)
+		err := b.awaitQuiet(ctx, c)
 		go func() { saved <- load.Profile(hosts, b.Length) }()
 		return err
 	}
