@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"apus/ci/bench/load"
-	"apus/ci/interop/peer"
 	"apus/impl/host"
 )
 
@@ -18,11 +17,10 @@ const (
 	// serveTimeout limits the wait for a contender that has started or resumed.
 	serveTimeout = 5 * time.Minute
 	// A contender is quiet when it uses at most quietMargin cores more than when idle, for two windows in a row.
-	// After quietTimeout it is measured anyway, with a warning.
-	quietWindow, quietTimeout = 400 * time.Millisecond, 15 * time.Second
-	quietMargin               = 0.1
-	probeBucket               = "probe"
-	probesPerMachine          = 4
+	quietWindow      = 400 * time.Millisecond
+	quietMargin      = 0.1
+	probeBucket      = "probe"
+	probesPerMachine = 4
 )
 
 // contender is a cluster under measurement.
@@ -42,7 +40,7 @@ func (c *contender) String() string { return c.name }
 // newContender creates three machines on the bridge. number distinguishes their addresses from those of other contenders.
 func newContender(r *load.Run, name string, number int) (c *contender, err error) {
 	c = &contender{name: name, base: load.Endpoint{LengthOnly: true, Retain: math.MaxInt64}}
-	c.base.CPU, c.base.Flush = c.cpu, func() error { return peer.FS().SyncAll(r.Dir) }
+	c.base.CPU, c.base.Flush = c.cpu, r.Sync
 	if c.machines, err = newMachines(r, name); err != nil {
 		return nil, err
 	}
@@ -88,16 +86,6 @@ func (c *contender) signal(sig syscall.Signal) {
 			p.Signal(sig)
 		}
 	}
-}
-
-// explain adds the ends of the machines' logs to an error.
-func (c *contender) explain(ctx context.Context, err error) error {
-	for _, m := range c.machines {
-		if len(m.processes) > 0 && ctx.Err() == nil {
-			err = m.processes[0].Explain(err)
-		}
-	}
-	return err
 }
 
 // prepare waits until the contender serves, measures its idle CPU use, and stores what the rows read.
@@ -160,13 +148,13 @@ func (c *contender) cores(ctx context.Context) float64 {
 	return float64(c.cpu()-before) / float64(time.Since(begun))
 }
 
-// awaitQuiet waits until the contender has finished its background work, such as elections and deferred writes.
-func (c *contender) awaitQuiet(ctx context.Context, r *load.Run) error {
+// awaitQuiet waits until c has finished its background work, such as elections and deferred writes.
+func (b *speed) awaitQuiet(ctx context.Context, c *contender) error {
 	for begun, quiet := time.Now(), 0; quiet < 2 && ctx.Err() == nil; {
 		if cores := c.cores(ctx); cores <= c.idleCores+quietMargin {
 			quiet++
-		} else if quiet = 0; time.Since(begun) > quietTimeout {
-			r.Logf("warning: %s still uses %.2f cores without requests; it used %.2f when idle", c, cores, c.idleCores)
+		} else if quiet = 0; time.Since(begun) > b.settle {
+			b.Logf("warning: %s still uses %.2f cores without requests; it used %.2f when idle", c, cores, c.idleCores)
 			break
 		}
 	}
