@@ -32,15 +32,12 @@ func (s *Spec) SetMetricsPort(port int) {
 }
 
 // defaultOption returns the value of an option in [DEFAULT] of a file, or "".
-func (s *Spec) defaultOption(file, key string) string { return s.option(file, "DEFAULT", key) }
-
-// option returns the value of an option, or "" if it is not set.
-func (s *Spec) option(file, section, key string) string {
+func (s *Spec) defaultOption(file, key string) string {
 	f, err := config.Parse(s.Files[file], file)
 	if err != nil {
 		return ""
 	}
-	return f.Section(section).String(key, "")
+	return f.Section("DEFAULT").String(key, "")
 }
 
 // MetricsPorts returns the ports on which a node that gets its files from the spec exports metrics, sorted.

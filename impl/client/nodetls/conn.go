@@ -22,7 +22,7 @@ var _ host.Prober = secureNet{}
 
 // Dial leaves the handshake to the first write. A node that hangs or is busy then meets the same timeout as without TLS.
 func (n secureNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	if n.id.local != nil {
+	if n.id.local != nil && n.id.isMember() {
 		if c, err := n.id.local.DialLocal(ctx, addr); !errors.Is(err, host.ErrNotLocal) {
 			return c, err
 		}
@@ -43,13 +43,14 @@ func (n secureNet) Listen(addr string) (net.Listener, error) {
 }
 
 func (n secureNet) Probe(c net.Conn) (quiet func() bool) {
-	if secure, ok := c.(*conn); ok {
-		c = secure.NetConn()
+	p, ok := n.id.host.Net.(host.Prober)
+	if !ok {
+		return nil
+	} else if secure, ok := c.(*conn); ok {
+		return p.Probe(secure.NetConn())
 	}
-	if p, ok := n.id.host.Net.(host.Prober); ok {
-		return p.Probe(c)
-	}
-	return nil
+	isQuiet := p.Probe(c)
+	return func() bool { return n.id.isMember() && isQuiet() } // a node that is locked out must not use its own servers either
 }
 
 // conn is a TLS connection that ends when its peer is no longer a member.

@@ -176,6 +176,11 @@ func (c *credentials) verify(s tls.ConnectionState, now time.Time) error {
 	return c.admit(Fingerprint(peer.RawSubjectPublicKeyInfo))
 }
 
+// isMember reports whether the node accepts its own key.
+func (id *Identity) isMember() bool {
+	return id.admit(Fingerprint(id.own().Leaf.RawSubjectPublicKeyInfo)) == nil
+}
+
 // Certificate returns the node's own certificate.
 func (id *Identity) Certificate() *tls.Certificate { return id.own() }
 

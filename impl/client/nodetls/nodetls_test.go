@@ -208,6 +208,20 @@ func TestOwnProcessNeedsNoTLS(t *testing.T) {
 	})
 }
 
+func TestLockedOutNodeRefusesItself(t *testing.T) {
+	bubble(t, "", func(t *testing.T, w *world) {
+		other := w.client
+		w.client = w.server
+		w.server.admit(w.server, other)
+		w.serve(config.TLSRequire)
+		c := w.connect(config.TLSRequire)
+		require.NoError(t, w.echo(c))
+		w.server.admit(other)
+		time.Sleep(time.Minute)
+		require.Error(t, w.echo(c))
+	})
+}
+
 // Each flaw is refused by a server in its client, and by a client in its server.
 func TestStrangersGetNothing(t *testing.T) {
 	for reason, spoil := range map[string]func(w *world, stranger, other *node){
