@@ -19,6 +19,7 @@ var plainNetUsers = map[string]string{
 	"impl/container/syncer":      "the proxies of other clusters",
 	"impl/daemon":                "listeners and metrics",
 	"impl/middleware":            "memcached, DNS and key servers",
+	"impl/proxy":                 "the machine's addresses, to find the nearest replica",
 	"impl/tools/clustercmd":      "checking that ports are free",
 	"impl/tools/dispersion":      "the proxy",
 	"impl/tools/kubernetesrings": "the Kubernetes API",

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -36,11 +37,12 @@ func (p *preferences) sortsByTiming() bool {
 const policySection = "proxy-server:policy:"
 
 func readPreferences(app *config.Section, policies *policy.Set) preferences {
-	sorting := "shuffle" // Swift's default
-	if policies.HasStrong() {
-		sorting = "nearest"
+	p := preferences{common: readPolicyOptions(layered{app, nil}, policies.All()...), byPolicy: map[int]*fanout.Preferences{}}
+	for _, of := range policies.All() {
+		if of.Strong && p.common.Sorting == fanout.Shuffle {
+			p.byPolicy[of.Index] = new(readPolicyOptions(layered{app, nil}, of))
+		}
 	}
-	p := preferences{common: readPolicyOptions(layered{app, nil}, sorting), byPolicy: map[int]*fanout.Preferences{}}
 	for _, name := range app.Siblings(policySection) {
 		own := app.Sibling(name)
 		index, err := strconv.Atoi(strings.TrimPrefix(name, policySection))
@@ -48,7 +50,7 @@ func readPreferences(app *config.Section, policies *policy.Set) preferences {
 			own.Fail("", "the section's name must end in the index of a storage policy")
 			continue
 		}
-		o := readPolicyOptions(layered{app, own}, sorting)
+		o := readPolicyOptions(layered{app, own}, policies.ByIndex(index))
 		p.byPolicy[index] = &o
 	}
 	return p
@@ -80,8 +82,13 @@ var sortings = map[string]fanout.Sorting{
 	"shuffle": fanout.Shuffle, "timing": fanout.ByTiming, "affinity": fanout.ByAffinity, "nearest": fanout.Nearest,
 }
 
-func readPolicyOptions(l layered, defaultSorting string) fanout.Preferences {
+// readPolicyOptions returns the preferences for the requests of some policies.
+func readPolicyOptions(l layered, policies ...*policy.Policy) fanout.Preferences {
 	const maxValue = 1 << 20
+	defaultSorting := "nearest"
+	if slices.ContainsFunc(policies, func(p *policy.Policy) bool { return !p.Strong }) {
+		defaultSorting = "shuffle" // a client that retries must not always get the same stale replica
+	}
 	p := fanout.Preferences{HandoffDeletes: -1}
 	sorting, ok := sortings[strings.ToLower(l.text("sorting_method", defaultSorting))]
 	if !ok {

@@ -23,7 +23,7 @@ const (
 
 // loadPerDistance is the number of in-flight requests that outweighs one step of distance. Reads therefore
 // spill over to other replicas if the nearest one hangs, or if one proxy gets all requests.
-const loadPerDistance = 32
+const loadPerDistance = 8
 
 // location is where the proxy runs.
 type location struct {
