@@ -192,6 +192,9 @@ func TestCheckAccess(t *testing.T) {
 		"a new key":                {[][3]string{{authSection, adminOption, "new .reseller_admin"}}, ""},
 		"another administrator":    {[][3]string{{authSection, second, "key .reseller_admin"}, {authSection, adminOption, ""}}, ""},
 		"Keystone":                 {[][3]string{{"filter:ks", "use", "egg:swift#keystoneauth"}, {pipeline, "pipeline", "ks proxy-server"}}, ""},
+		"a dropped IAM secret":     {[][3]string{{"filter:iam", "secrets", "new"}}, "retired_secrets"},
+		"a retired IAM secret":     {[][3]string{{"filter:iam", "secrets", "new"}, {"filter:iam", "retired_secrets", "older, old"}}, ""},
+		"new IAM users":            {[][3]string{{"filter:iam", "secrets", "new"}, {"filter:iam", "container", "second"}}, ""},
 		"no user":                  {[][3]string{{authSection, adminOption, ""}}, "last reseller administrator"},
 		"a key without its groups": {[][3]string{{authSection, adminOption, "new"}}, "last reseller administrator"},
 		"groups without a key":     {[][3]string{{authSection, adminOption, ".reseller_admin .admin"}}, "last reseller administrator"},
@@ -201,6 +204,7 @@ func TestCheckAccess(t *testing.T) {
 		"a replaced auth filter":   {[][3]string{{authSection, "use", "egg:swift#healthcheck"}}, "keep tempauth"},
 	} {
 		before := threeMachines(t)
+		require.NoError(t, before.Set(proxyConf, "filter:iam", "secrets", "old"))
 		after := before.Clone()
 		for _, e := range c.edits {
 			require.NoError(t, after.Set(proxyConf, e[0], e[1], e[2]), name)
@@ -242,14 +246,25 @@ func TestEditsKeepTheOperatorsText(t *testing.T) {
 }
 
 // An option that Set has accepted changes no other.
-func TestRootSecretIsNeverReplaced(t *testing.T) {
-	s := threeMachines(t)
-	set := func(key, value string) error { return s.Set(proxyConf, "filter:keymaster", key, value) }
-	require.NoError(t, set("encryption_root_secret", "first"))
-	require.NoError(t, set("encryption_root_secret", "first"))
-	require.ErrorContains(t, set("encryption_root_secret", "second"), "under another ID")
-	require.NoError(t, set("encryption_root_secret_2", "second"))
-	require.NoError(t, set("encryption_root_secret", ""), "it has been retired")
+func TestRootSecretsAreKept(t *testing.T) {
+	const key, internal = "encryption_root_secret_Q", "internal-client.conf"
+	for _, c := range []struct{ file, key, value, refusal string }{
+		{internal, key, "first", ""},
+		{proxyConf, key + "2", "second", ""},
+		{proxyConf, key, "second", "another value"},
+		{internal, key, "second", "another value"},
+		{proxyConf, key, "", "apus root-secret status"},
+	} {
+		before := threeMachines(t)
+		require.NoError(t, before.Set(proxyConf, "filter:keymaster", key, "first"))
+		after := before.Clone()
+		require.NoError(t, after.Set(c.file, "filter:keymaster", c.key, c.value))
+		if err := after.CheckAccess(before); c.refusal == "" {
+			assert.NoError(t, err, "%+v", c)
+		} else {
+			assert.ErrorContains(t, err, c.refusal, "%+v", c)
+		}
+	}
 }
 
 func FuzzSet(f *testing.F) {

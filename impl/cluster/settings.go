@@ -149,16 +149,8 @@ func (s *Spec) whyFixed(file, section, key, value string) string {
 		return "the rings depend on it"
 	case is("sync_method") && value == "rsync":
 		return "rsync would bypass TLS"
-	case strings.HasPrefix(key, "encryption_root_secret") && s.replaces(file, section, key, value):
-		return "encrypted objects need it; add the new secret under another ID, such as encryption_root_secret_2"
 	}
 	return ""
-}
-
-// replaces reports whether a value would take the place of another.
-func (s *Spec) replaces(file, section, key, value string) bool {
-	old := s.option(file, section, key)
-	return old != "" && value != "" && value != old
 }
 
 func (s *Spec) whyFixedInSwiftConf(section, key, value string) string {

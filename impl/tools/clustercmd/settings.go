@@ -35,7 +35,7 @@ func (s *session) configCommand(*pflag.FlagSet) action {
 }
 
 func (s *session) setCommand(f *pflag.FlagSet) action {
-	force := f.Bool("force", false, "also if the daemons warn of the result, another machine cannot load it, or it removes the authentication or the last administrator")
+	force := f.Bool("force", false, "also if the daemons warn of the result, another machine cannot load it, or it removes the authentication, the last administrator or a secret that decrypts data")
 	dryRun := f.BoolP("dry-run", "n", false, "only check the change")
 	return s.withClient(func(ctx context.Context, c *agent.Client, args []string) error {
 		var keys []string // the values may be secrets
