@@ -217,7 +217,7 @@ func installed(d *cluster.Document, reports map[string]Report) (age time.Duratio
 		switch r, responds := reports[n.Name]; {
 		case n.State == cluster.Failed, n.Out:
 		case n.ID == 0:
-			return 0, waitf(`%s has not joined, or is locked out; run the command from "apus cluster token" on it`, n.IP)
+			return 0, waitf(`%s has not joined, or is locked out; run the command from "apus cluster token" on it or, if it is gone, "apus cluster remove --failed %s"`, n.IP, n.Name)
 		case !responds:
 			return 0, waitf(`%s does not respond; if it is lost, run "apus cluster remove --failed %s"`, n.Name, n.Name)
 		case r.Problem != "":

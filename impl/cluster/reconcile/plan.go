@@ -18,7 +18,9 @@ import (
 
 // Plan is the outcome of all steps from the rings of a document to those that its spec asks for.
 type Plan struct {
-	Steps int `json:"steps"`
+	// Down names the machines that do not respond. The tolerances count them as working.
+	Down  []string `json:"down,omitempty"`
+	Steps int      `json:"steps"`
 	// Moved counts the replicas of partitions that are copied, out of Replicas. Bytes estimates their size.
 	Moved    int    `json:"moved"`
 	Replicas int    `json:"replicas"`
@@ -91,7 +93,7 @@ func NewPlan(d *cluster.Document, reports map[string]Report, now time.Time) (*Pl
 		return nil, err
 	}
 	raiseAtOnce(rings)
-	p, space := &Plan{}, newSpace(d, reports, rings)
+	p, space := &Plan{Down: silentMachines(d, reports, rings)}, newSpace(d, reports, rings)
 	for _, r := range rings {
 		var of *policy.Policy
 		if kind, index := r.Server(); kind == health.Objects {
@@ -103,6 +105,23 @@ func NewPlan(d *cluster.Document, reports map[string]Report, now time.Time) (*Pl
 	}
 	p.addSpace(space)
 	return p, nil
+}
+
+// silentMachines returns the machines that have no report, although the rings depend on them. Without any reports it returns none.
+func silentMachines(d *cluster.Document, reports map[string]Report, rings []*ringState) (names []string) {
+	holdsData := map[string]bool{} // by IP address
+	for _, r := range rings {
+		failed := r.failed()
+		for _, dev := range r.builder.Devices() {
+			holdsData[dev.IP] = holdsData[dev.IP] || !failed(&dev.Device)
+		}
+	}
+	for _, n := range d.Nodes {
+		if _, responds := reports[n.Name]; !responds && len(reports) > 0 && holdsData[n.IP] {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // addRing takes the steps of a ring, whose policy is nil for accounts and containers.

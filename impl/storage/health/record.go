@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -274,7 +275,7 @@ func (s *Record) write(fsys host.FS, name string) error {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return errors.Join(err, fsys.Remove(tmp))
 	}
-	if err := fsys.Rename(tmp, name); err != nil {
+	if err := fsys.Rename(tmp, name); err != nil && !errors.Is(err, fs.ErrNotExist) { // during a reload, the other process may have renamed it
 		return err
 	}
 	return fsys.SyncDir(path.Dir(name))

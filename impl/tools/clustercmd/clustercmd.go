@@ -103,6 +103,8 @@ type session struct {
 	dir  agent.Dir
 	// remote is set, and sys is nil, if the command runs for a client of the proxy.
 	remote *Remote
+	// recovers is set if the command is a step of recover.
+	recovers bool
 }
 
 func (s *session) printf(format string, args ...any) { fmt.Fprintf(s.std.Out, format, args...) }

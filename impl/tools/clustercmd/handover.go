@@ -158,12 +158,20 @@ func (s *session) adoptCommand(f *pflag.FlagSet) action {
 		if err != nil {
 			return err
 		}
-		s.printf("Adopted a cluster of %s. No data moves, and the rings change only once all have joined.\n", count(len(doc.Nodes), "machine"))
-		s.printf("Join the proxies too, or they keep their old rings. ")
+		s.printAdoption(doc)
 		s.printInvitation(token, defaultTokenLifetime, map[bool]string{true: "--replace-config"}[m.replaceConfig])
 		s.warnOfPending(from, "Once all machines have joined")
 		return s.start(ctx, m, doc.Member(self.ID))
 	}
+}
+
+func (s *session) printAdoption(doc *cluster.Document) {
+	if s.recovers {
+		s.printf("Started a new group of agents. ")
+		return
+	}
+	s.printf("Adopted a cluster of %s. No data moves, and the rings change only once all have joined.\n", count(len(doc.Nodes), "machine"))
+	s.printf("Join the proxies too, or they keep their old rings. ")
 }
 
 // readCluster returns the document of the cluster whose configuration this machine has, and whose builders are in a directory.

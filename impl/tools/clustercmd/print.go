@@ -74,7 +74,9 @@ func (s *session) printPlan(p *reconcile.Plan) {
 	}
 	table("AFTERWARDS", func(r reconcile.RingPlan) reconcile.Tolerances { return r.Tolerances })
 	_ = t.Flush() // the command reports a failure of its output
-	if p.Moved > 0 && !differs {
+	if len(p.Down) > 0 {
+		s.printf("Fewer failures are tolerated while these machines do not respond: %s.\n", strings.Join(p.Down, ", "))
+	} else if p.Moved > 0 && !differs {
 		s.printf("The same holds while data moves.\n")
 	}
 	if !slices.ContainsFunc(p.Rings, func(r reconcile.RingPlan) bool { return r.Disks.Data > 0 }) {

@@ -82,11 +82,11 @@ func (r *recovery) regroup(ctx context.Context) error {
 	name, ip, _ := strings.Cut(string(place), " ")
 	pending, _ := host.ReadText(r.host.FS, r.rescue(pendingFile), maxConfSize) // most have no such file
 	adoption := *r.session
-	adoption.std.Err = io.Discard // its warning names a file that is about to be removed
+	adoption.std.Err, adoption.recovers = io.Discard, true // its warning names a file that is about to be removed
 	if err := adoption.run(ctx, "adopt", []string{"--dir", string(r.dir), "--replace-config", "--name", name, "--address", ip, r.rescue("")}); err != nil {
 		return err
 	}
-	r.printf("On a machine that was in the cluster before, first run \"apus cluster reset --force --keep-files\".\n")
+	r.printf("On a machine that was in the cluster before, first run \"apus cluster reset --force --keep-files\". On a new one, append the paths of its disks.\n")
 	if len(pending) > 0 {
 		r.printf("These changes had not reached the rings. Repeat them afterwards:\n\n%s\n", pending)
 	}
@@ -176,6 +176,9 @@ func (r *recovery) printPlanOfRecovery(doc *cluster.Document, self *cluster.Node
 	r.printf("%s starts a new group of agents with version %d of the cluster's files, and every other machine must join it again.\n", self.Name, doc.Version)
 	if len(r.named) > 0 {
 		r.printf("Once there is room, the data of %s is rebuilt from the other replicas. Writes that only they have are lost.\n", strings.Join(r.named, ", "))
+	}
+	if kept := slices.DeleteFunc(silent, func(name string) bool { return slices.Contains(r.named, name) }); len(r.named) > 0 && len(kept) > 0 {
+		r.printf("You have not named %s as lost, so the recovery waits for that to join again.\n", strings.Join(kept, ", "))
 	}
 }
 

@@ -25,6 +25,7 @@ func TestRecoverRefusesWhatNeedsNone(t *testing.T) {
 		b.refused("recover --yes s2:a", "is a disk")
 		b.refused("recover s2 s3", "not confirmed")
 		require.Contains(t, b.run("recover --dry-run s2 s3"), "These do not respond: s2, s3.")
+		require.Contains(t, b.run("recover --dry-run s2"), "You have not named s3")
 		require.Equal(t, epoch, b.document().Epoch)
 		s.add().refused("recover --yes", "a machine that has survived")
 	})
@@ -81,6 +82,7 @@ func TestRecoverContinuesWhereItWasInterrupted(t *testing.T) {
 
 		s.add().join(b)
 		s.add().join(b)
+		require.Contains(t, b.run("set-weight --dry-run --accept-risk s1 1"), "while these machines do not respond: s2, s3.")
 		out := b.recoverFor(time.Minute, "s2 s3")
 		require.Contains(t, out, "without a majority of their replicas")
 		require.Contains(t, out, "Waiting for the lost machines to leave the rings")

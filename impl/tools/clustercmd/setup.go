@@ -354,6 +354,7 @@ func (c *consent) reviewOffer(app *agent.Application, offer *agent.Offer) error 
 	}
 	switch p := offer.Plan; {
 	case p != nil && (p.Moved > 0 || c.dryRun):
+		p.Down = slices.DeleteFunc(p.Down, func(name string) bool { return name == app.Node.Name })
 		if app.Revision = offer.Revision; len(app.Volumes) == 0 {
 			p.Risks = nil // they are those of another change
 		}

@@ -193,7 +193,7 @@ func (st *Status) addMachines(doc *cluster.Document, statuses map[string]agent.S
 		switch {
 		case n.State == cluster.Failed, n.Out && !up, doc.Released:
 		case n.ID == 0:
-			problem(`%s has not joined, or is locked out; run the command from "apus cluster token" on it`, n.IP)
+			problem(`%s has not joined, or is locked out; run the command from "apus cluster token" on it or, if it is gone, "apus cluster remove --failed %s"`, n.IP, n.Name)
 		case !up:
 			problem(`%s: its agent does not respond: %v; if the machine has a new address, run "apus cluster set-address" on it`, n.Name, rootCause(failures[n.Name]))
 		case s.Reloading:
