@@ -138,7 +138,10 @@ func (c *managed) lockOutThief() {
 	_, err := c.load.request(first, "GET", "", "")
 	require.ErrorContains(c.t, err, "403", "the old key")
 	c.key = newKey
-	require.Contains(c.t, first.sh("apus user list"), "ann")
+	first.sh("apus user account list")
+	require.Contains(c.t, first.sh("apus user list --json"), "ann")
+	old := c.find(`(?m)^ann +(\S+)`, first.sh("apus key list --account admin"))[1]
+	require.NotContains(c.t, first.sh("apus key create ann && apus key delete ann "+old+" >/dev/null && apus key list"), old)
 }
 
 func (c *managed) recoverQuorum() {
@@ -156,5 +159,6 @@ func (c *managed) recoverQuorum() {
 		r.steps(4)
 	})
 	first.settle()
+	first.sh("apus cluster self-repair on")
 	first.requireMachines(first, c.stores[5], c.stores[6])
 }
