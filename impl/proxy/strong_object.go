@@ -88,7 +88,7 @@ func (c *call) order(t target) *web.Response {
 }
 
 func (c *call) queryVotes(t target, h http.Header, stored swift.Timestamp) ([]quorum.Vote, []int) {
-	return c.fan.Query(c.ctx, fanout.GetRequest{
+	return c.fan.QueryStored(c.ctx, fanout.GetRequest{
 		Entity: c.path.String(), Header: h, Nodes: c.objectNodes(t, fanout.Reading), Server: fanout.ServerObject, TxnID: c.req.Meta.TxnID,
 	}, stored)
 }

@@ -60,8 +60,13 @@ func (r *GetRequest) votingNodes() (nodes []*Node) {
 }
 
 // Query returns the votes of a quorum on an object, and the IDs of the devices that have cast them. It
-// returns none if there is no quorum. It asks further nodes while no quorum has reached the timestamp stored, which may be zero.
-func (f *Fanout) Query(ctx context.Context, r GetRequest, stored swift.Timestamp) (votes []quorum.Vote, voters []int) {
+// returns none if there is no quorum.
+func (f *Fanout) Query(ctx context.Context, r GetRequest) (votes []quorum.Vote, voters []int) {
+	return f.QueryStored(ctx, r, swift.Timestamp{})
+}
+
+// QueryStored is like Query, but asks further nodes while no quorum has reached a timestamp, which may be zero.
+func (f *Fanout) QueryStored(ctx context.Context, r GetRequest, stored swift.Timestamp) (votes []quorum.Vote, voters []int) {
 	r.Method, r.Nodes.Method = http.MethodHead, http.MethodHead
 	s := f.newStrongRead(ctx, r)
 	replies := s.round(nil, func(replies []reply) bool {
