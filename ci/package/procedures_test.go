@@ -140,7 +140,7 @@ func (c *managed) lockOutThief() {
 	c.key = newKey
 	first.sh("apus user account list")
 	require.Contains(c.t, first.sh("apus user list --json"), "ann")
-	old := c.find(`(?m)^ann +(\S+)`, first.sh("apus key list --account admin"))[1]
+	old := c.find(`(?m)^(\S+) +ann `, first.sh("apus key list --account admin"))[1]
 	require.NotContains(c.t, first.sh("apus key create ann && apus key delete ann "+old+" >/dev/null && apus key list"), old)
 }
 
