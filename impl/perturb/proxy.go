@@ -4,10 +4,12 @@ package perturb
 var (
 	BackendConnClosed   = point("backend-conn-closed", "backend client: a node has closed a pooled connection")
 	BackendShortRead    = point("backend-short-read", "backend client: a read of a response body returns one byte")
+	DistanceIgnored     = point("distance-ignored", "proxy: a read passes over the nearest replica, as it does if that is busy")
 	InfoCacheSkipped    = point("info-cache-skipped", "proxy: a lookup of account or container info bypasses memcached")
 	InfoLeaseLost       = point("info-lease-lost", "proxy: a lookup finds no lease on the settings of a strong container")
 	LimitedNodeTried    = point("limited-node-tried", "proxy: a request tries an error-limited node as if it were healthy")
 	MemcacheConnClosed  = point("memcache-conn-closed", "memcached client: the server has closed a pooled connection")
+	PartitionUnsteady   = point("partition-unsteady", "proxy: a write of a versioned key first asks the voters, as it does while one fails or moves")
 	PhaseAsksAll        = point("phase-asks-all", "proxy: a request to a majority of the nodes goes to the others at once too")
 	PutShortRead        = point("put-short-read", "proxy: a read of the client's body returns one byte")
 	PutStreamed         = point("put-streamed", "proxy: a small body waits for 100 Continue like a large one")

@@ -285,6 +285,7 @@ func putObject(c *call) *web.Response {
 		Entity: c.path.String(), Headers: headers, Nodes: nodes, Body: req.Body, Length: req.ContentLength, Footers: c.footers.source(),
 		MaxSize: c.swift.Limits.MaxFileSize, IfNoneMatch: conditional && !t.policy.Strong, Stable: c.stored(t), TxnID: req.Meta.TxnID,
 		RequireQuorum: isTrue(req.Header.Get(swift.BackendRequireQuorum)), NeedsPrimaries: c.needsPrimaries(t, fanout.Writing),
+		StableLate: func() bool { return c.storedLate(t) },
 	})
 	if err != nil {
 		return c.abortedWrite(err)

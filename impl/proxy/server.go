@@ -149,7 +149,8 @@ type call struct {
 	footers    footers       // of an object PUT
 	voters     []int         // the devices that have responded in the first phase of a strongly consistent write
 	laterVotes []quorum.Vote // see votesOnWrite
-	// firstPhase holds the votes on which the timestamp of a strongly consistent object write is based.
+	// firstPhase holds the votes on which the timestamp of a strongly consistent object write is based. It is nil
+	// if the write has omitted that phase.
 	firstPhase []quorum.Vote
 	refusals   fanout.Refusals
 	overtaken  bool // a quorum has refused the PUT for the metadata of a later POST

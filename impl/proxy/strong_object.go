@@ -76,6 +76,9 @@ func (c *call) settlesDeletion(t target, v *metaupdate.View) bool {
 // order is the first phase of a write. Unless a filter has chosen the timestamp, it takes one after those of
 // a quorum.
 func (c *call) order(t target) *web.Response {
+	if c.omitsFirstPhase(t) {
+		return nil
+	}
 	h := c.objectHeader(t)
 	if c.req.Method != http.MethodPost && c.req.Header["X-If-Delete-At"] == nil { // the write does not depend on the object
 		h.Set(quorum.OverwriteHeader, "true")
@@ -85,6 +88,23 @@ func (c *call) order(t target) *web.Response {
 		return c.noQuorum("object")
 	}
 	return c.stampAfter(quorum.Newest(c.firstPhase))
+}
+
+// maxUnqueriedSize is the size of the largest body that costs less to send in vain than the first phase costs.
+const maxUnqueriedSize = 64 << 10
+
+// omitsFirstPhase reports whether a write is sent at once. One whose timestamp is final needs the first phase only to
+// find the voters, and storedLate does that if they are not the primaries.
+func (c *call) omitsFirstPhase(t target) bool {
+	isFinal := !c.isOrdered() && c.prechecked() && c.req.Method != http.MethodPost
+	isCheap := t.policy.EC == nil && c.req.ContentLength >= 0 && c.req.ContentLength <= maxUnqueriedSize
+	return isFinal && isCheap && c.objectNodes(t, fanout.Writing).Steady()
+}
+
+// storedLate reports whether a quorum has a write without a first phase, although its results have not shown one. The
+// read finds or creates the voters, and writes back to them.
+func (c *call) storedLate(t target) bool {
+	return c.firstPhase == nil && c.settlesAt(t, c.stamp)
 }
 
 func (c *call) queryVotes(t target, h http.Header, stored swift.Timestamp) ([]quorum.Vote, []int) {
@@ -161,7 +181,7 @@ func (c *call) stored(t target) func([]fanout.Result) bool {
 		return nil
 	}
 	return func(results []fanout.Result) bool {
-		assert.That(quorum.Exists(c.firstPhase), "a strong write has read the timestamps of a quorum")
+		assert.That(!c.isOrdered() || quorum.Exists(c.firstPhase), "an ordered write has read the timestamps of a quorum")
 		assert.That(c.stamped || c.stamp.After(quorum.Newest(c.firstPhase)), "a strong write is newer than all that its first phase has seen")
 		votes := c.votesOnWrite(t, results)
 		if !c.isOrdered() {
@@ -248,6 +268,8 @@ func (c *call) checkDeleteAt(t target) *web.Response {
 func (c *call) deleteStrong(t target, headers []http.Header) *web.Response {
 	resp, stable := c.writeStrong(t, headers, c.stored(t))
 	switch {
+	case !stable && c.storedLate(t), stable && c.firstPhase == nil && resp.Status >= 500:
+		return withStatus(resp, http.StatusNoContent)
 	case !stable && (resp.OK() || resp.Status == http.StatusConflict || resp.Status == http.StatusNotFound && c.req.Header["X-If-Delete-At"] == nil):
 		resp.Discard()
 		return c.noQuorum("object")

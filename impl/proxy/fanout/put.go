@@ -33,6 +33,8 @@ type PutRequest struct {
 	// Stable, if not nil, replaces the write quorum: the PUT succeeds only if it accepts the nodes' results.
 	// A node that has a newer write is among them with 202.
 	Stable func([]Result) bool
+	// StableLate, if not nil, is called if Stable does not accept the final results, and may overrule it.
+	StableLate func() bool
 	// NeedsPrimaries keeps handoffs from replacing slow primaries, unless a majority of the primaries remains.
 	// Set it if the write is checked or later read by those alone.
 	NeedsPrimaries bool
@@ -69,7 +71,8 @@ func (f *Fanout) Put(ctx context.Context, r PutRequest) (Result, error) {
 	if err == nil {
 		err = p.checkCreated(a)
 	}
-	if err == nil && a.Status/100 == 2 && r.Stable != nil && !r.Stable(p.results) {
+	unstable := err == nil && a.Status/100 == 2 && r.Stable != nil && !r.Stable(p.results)
+	if unstable && (r.StableLate == nil || !r.StableLate()) {
 		return unavailable(), nil
 	}
 	return a, err

@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/perturb"
 	"apus/impl/ring"
 )
 
@@ -90,6 +91,17 @@ func (n *Nodes) withoutQuorum() progress {
 
 // substituted reports whether some of the primaries of n are not those of the ring.
 func (n *Nodes) substituted() bool { return !sameDevices(n.primaries, n.ring.Primaries(n.part)) }
+
+// Steady reports whether, as far as the proxy knows, the primaries are the voters and all work. A write to
+// them may then omit the requests that would find that out.
+func (n *Nodes) Steady() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	impaired := func(node *Node) bool {
+		return node.Handoff || n.f.limiter.limited(n.withAddr(node), http.MethodPut)
+	}
+	return !n.substituted() && !slices.ContainsFunc(n.mu.first, impaired) && !perturb.PartitionUnsteady.Taken()
+}
 
 // partitionKey includes the ring itself, so that a new ring begins without substitutes.
 type partitionKey struct {
