@@ -44,6 +44,7 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 		delete(h, swift.BackendIfLastModified)
 		delete(h, swift.BackendIfWritten)
 		delete(h, swift.BackendVersionID)
+		delete(h, quorum.NewestHeader)
 	}
 	var margin int64
 	if t.policy.Strong {
@@ -53,6 +54,10 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 		// The read's write-back lets a quorum that includes a stale replica decide the condition.
 		head := c.derive(http.MethodHead, c.path, http.Header{})
 		head.getObject(t, head.objectHeader(t)).Discard()
+	}
+	var read *fanout.PriorRead
+	if t.policy.Strong && c.prechecked() && c.req.Header[quorum.NewestHeader] != nil {
+		read = &fanout.PriorRead{Newest: fanout.TimestampOf(c.req.Header, quorum.NewestHeader)}
 	}
 	// The write gets the timestamp of its ballot. If a filter has ordered it at an earlier one, a later write must
 	// still supersede it: that may be the deletion of what another attempt of the same write has stored.
@@ -67,7 +72,7 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 	a, at, err := t.engine.Conditional(c.ctx, fanout.ConditionalRequest{
 		Method: c.req.Method, Entity: c.path.String(), Headers: headers, Ring: t.ring, Partition: part,
 		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)), Failures: &c.req.Meta.Failures, Refusals: &c.refusals,
-		Holds: holdsInOrder, Margin: margin, Strong: t.policy.Strong, Now: c.nextStamp, Body: c.req.Body, Length: c.req.ContentLength, Footers: c.footers.source(),
+		Holds: holdsInOrder, Margin: margin, Strong: t.policy.Strong, Read: read, Now: c.nextStamp, Body: c.req.Body, Length: c.req.ContentLength, Footers: c.footers.source(),
 		MaxSize: c.swift.Limits.MaxFileSize, TxnID: c.req.Meta.TxnID, VersionID: fanout.TimestampOf(c.req.Header, swift.BackendVersionID),
 	})
 	if err != nil {

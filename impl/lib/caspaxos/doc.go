@@ -11,7 +11,8 @@
 // partition or, while one of them is new, its predecessor. Other handoffs never vote.
 //
 //  1. Query. The proxy requests the state of the object from all primaries. If the
-//     condition is certain to fail, the request ends here.
+//     condition is certain to fail, the request ends here. A proxy that has just read the object omits this
+//     step, and returns to it unless the promises show that the primaries are the voters.
 //  2. Upload. The body of a PUT is sent to the primaries, which store it without linking it
 //     to its name.
 //  3. Promise. The proxy picks a ballot higher than any it has seen. A device promises the

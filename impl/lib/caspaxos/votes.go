@@ -78,6 +78,19 @@ func (v *Votes) nextStep() Step {
 	return Step{Ready, *latest, lagging}
 }
 
+// Unanimous returns the configuration that consists of v.IDs if a majority has responded, and all of those have joined it. Otherwise
+// it returns nil, and the voters need a query and [Votes.NextStep].
+func (v *Votes) Unanimous() *Config {
+	latest := v.Latest()
+	if latest == nil || len(latest.Members) != len(v.IDs) || latest.nonMembers(v.IDs) > 0 {
+		return nil
+	}
+	if n := len(v.joined(latest)); n < len(v.Responses) || n < swift.Majority(len(v.IDs)) {
+		return nil
+	}
+	return latest
+}
+
 // HasQuorum reports whether a majority has joined the newest configuration, which need not match the ring.
 func (v *Votes) HasQuorum() bool {
 	latest := v.Latest()

@@ -73,3 +73,24 @@ func TestEvaluateIdentifiesEncryptedWritesByIV(t *testing.T) {
 		})
 	}
 }
+
+func TestUnanimous(t *testing.T) {
+	first, second, sole := newConfig(1, 1, "a", "b", "c"), newConfig(2, 2, "a", "b", "c"), newConfig(1, 1, "a")
+	in := func(c *Config) Response { return Response{Config: c, Joined: true} }
+	for name, c := range map[string]struct {
+		ids       []int
+		responses map[int]Response
+		want      *Config
+	}{
+		"all vote":               {[]int{0, 1, 2}, map[int]Response{0: in(&first), 1: in(&first), 2: in(&first)}, &first},
+		"one is down":            {[]int{0, 1, 2}, map[int]Response{0: in(&first), 2: in(&first)}, &first},
+		"two are down":           {[]int{0, 1, 2}, map[int]Response{0: in(&first)}, nil},
+		"one has been emptied":   {[]int{0, 1, 2}, map[int]Response{0: in(&first), 1: in(&first), 2: {}}, nil},
+		"one lags":               {[]int{0, 1, 2}, map[int]Response{0: in(&second), 1: in(&second), 2: in(&first)}, nil},
+		"the ring has moved one": {[]int{0, 1, 3}, map[int]Response{0: in(&first), 1: in(&first)}, nil},
+		"the ring has grown":     {[]int{0, 1, 2}, map[int]Response{0: in(&sole)}, nil},
+		"there are no voters":    {[]int{0, 1, 2}, map[int]Response{0: {}, 1: {}, 2: {}}, nil},
+	} {
+		require.Equal(t, c.want, (&Votes{IDs: c.ids, Responses: c.responses}).Unanimous(), name)
+	}
+}

@@ -31,7 +31,8 @@ const (
 	FollowsPostsHeader = "X-Backend-Follows-Posts"
 	// SupersededHeader marks the 503 for a PUT that can only succeed with a later timestamp.
 	SupersededHeader = "X-Backend-Write-Superseded"
-	// NewestHeader tells filters the timestamp that a write of the object must exceed.
+	// NewestHeader tells filters the timestamp that a write of the object must exceed. A filter that expects no
+	// competitor returns it with a conditional PUT, which then needs no query.
 	NewestHeader = "X-Backend-Newest-Timestamp"
 	// UndecidedHeader marks the 503 of a read that has found a quorum, but no stable state. In a request, it asks for the
 	// newest state instead, which is good only as the base of a conditional write.

@@ -45,10 +45,17 @@ type ConditionalRequest struct {
 	Margin int64
 	// Strong is set in a strongly consistent policy.
 	Strong bool
+	// Read, if not nil, describes a strongly consistent read of the object on which the condition has just held.
+	Read *PriorRead
 	// Failures is as in NodeOptions.
 	Failures *web.Failures
 	// Refusals, if not nil, receives the outcomes of writes.
 	Refusals *Refusals
+}
+
+// PriorRead is a read that takes the place of the query in the first round of a conditional write.
+type PriorRead struct {
+	Newest swift.Timestamp // its quorum.NewestHeader
 }
 
 // ConditionConflict is the value of swift.BackendCondition in a 409: nothing was written, and a retry may succeed.
@@ -104,8 +111,11 @@ func (f *Fanout) Conditional(ctx context.Context, r ConditionalRequest) (a Resul
 				return a, at, clientGoneError(ctx)
 			}
 		}
-		var retry bool
-		if a, at, retry, err = c.attempt(); err != nil || !retry {
+		round, retry := c.attempt, false
+		if attempt == 0 && r.Read != nil && r.Method == http.MethodPut && r.Encoder == nil && c.iter.Steady() {
+			round = c.attemptUnqueried
+		}
+		if a, at, retry, err = round(); err != nil || !retry {
 			return a, at, err
 		}
 		rare.ConditionRetried.Hit()
@@ -140,19 +150,35 @@ func (c *conditional) attempt() (a Result, at swift.Timestamp, retry bool, err e
 			return a, at, false, err
 		}
 	}
+	return c.propose(acceptors, current.Seen(), func(promises *caspaxos.Votes) *caspaxos.Config {
+		promises.DropResigned(current)
+		return voters
+	})
+}
+
+// attemptUnqueried is attempt for a PUT whose caller has just read the object. It presumes that the primaries are the
+// voters, and leaves the write to the next round unless their promises confirm that.
+func (c *conditional) attemptUnqueried() (a Result, at swift.Timestamp, retry bool, err error) {
+	var ids []int
+	for _, n := range c.nodes {
+		ids = append(ids, n.ID)
+	}
+	c.members = len(ids)
+	if a, done, err := c.stage(ids); done || err != nil {
+		return a, at, false, err
+	}
+	return c.propose(c.upload.receivers(), c.r.Read.Newest, (*caspaxos.Votes).Unanimous)
+}
+
+// propose obtains the promises of the acceptors for a ballot above seen, and writes if the condition holds on the state that
+// they report. votersOf returns the configuration in which the promises count, or nil if there is none.
+func (c *conditional) propose(
+	acceptors []int, seen swift.Timestamp, votersOf func(promises *caspaxos.Votes) *caspaxos.Config,
+) (a Result, at swift.Timestamp, retry bool, err error) {
 	// A promise made between another writer's promise and its write would leave that write on
 	// a minority, and its client with an indeterminate result.
 	defer c.f.writeLocks.Acquire(c.ctx, c.r.Entity)()
-	if at = c.r.VersionID; at.IsZero() {
-		at = c.r.Now()
-		if earliest := current.Seen().Ticks() + c.r.Margin; at.Ticks() < earliest {
-			at = swift.NewTimestamp(earliest, 0)
-		}
-	}
-	if seen := current.Seen(); !at.After(seen) {
-		at = swift.NewTimestamp(seen.Ticks()+max(1, c.r.Margin), 0)
-	}
-	if at.Ticks() > swift.MaxTicks { // the object already has the maximum timestamp
+	if at = c.ballotAfter(seen); at.Ticks() > swift.MaxTicks { // the object already has the maximum timestamp
 		return conflictResult(), at, false, nil
 	}
 	proposer := rand.Text()
@@ -162,7 +188,10 @@ func (c *conditional) attempt() (a Result, at swift.Timestamp, retry bool, err e
 		return a, at, false, clientGoneError(c.ctx)
 	}
 	refused := dropRejections(votes)
-	votes.DropResigned(current)
+	voters := votersOf(votes)
+	if voters == nil {
+		return conflictResult(), at, true, nil
+	}
 	verdict, state := votes.Evaluate(*voters, c.r.Holds)
 	if verdict == caspaxos.NoQuorum && refused {
 		return conflictResult(), at, true, nil
@@ -176,11 +205,26 @@ func (c *conditional) attempt() (a Result, at swift.Timestamp, retry bool, err e
 	if c.upload != nil && c.upload.promised(votes) < c.needed() { // an earlier attempt has chosen other nodes
 		return conflictResult(), at, false, nil
 	}
-	if c.checkProposal(current, votes, voters, at) != nil {
+	if c.checkProposal(seen, votes, voters, at) != nil {
 		return unavailable(), at, false, nil
 	}
 	a, err = c.write(votes, *voters, at, proposer)
 	return a, at, false, err
+}
+
+// ballotAfter returns the timestamp for the write, given the highest one that the nodes have reported.
+func (c *conditional) ballotAfter(seen swift.Timestamp) swift.Timestamp {
+	at := c.r.VersionID
+	if at.IsZero() {
+		at = c.r.Now()
+		if earliest := seen.Ticks() + c.r.Margin; at.Ticks() < earliest {
+			at = swift.NewTimestamp(earliest, 0)
+		}
+	}
+	if !at.After(seen) {
+		at = swift.NewTimestamp(seen.Ticks()+max(1, c.r.Margin), 0)
+	}
+	return at
 }
 
 // needed returns the number of primaries that must take part in the write.

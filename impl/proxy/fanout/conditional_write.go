@@ -136,6 +136,14 @@ func rejectedBodyResult(results []Result, n int) Result {
 	return unavailable()
 }
 
+// receivers returns the IDs of the nodes that have asked for the body, in order.
+func (u *stagedUpload) receivers() (ids []int) {
+	for _, l := range continued(u.live) {
+		ids = append(ids, l.Node.ID)
+	}
+	return ids
+}
+
 // promised counts the nodes that have the body and have promised the ballot.
 func (u *stagedUpload) promised(votes *caspaxos.Votes) (n int) {
 	for _, l := range u.live {

@@ -79,9 +79,9 @@ func (s *strongRead) checkServed() error {
 	)
 }
 
-// checkProposal returns an error unless the nodes may be asked to accept the ballot at. current holds the responses
-// to the query, and promises those to the ballot.
-func (c *conditional) checkProposal(current, promises *caspaxos.Votes, voters *caspaxos.Config, at swift.Timestamp) error {
+// checkProposal returns an error unless the nodes may be asked to accept the ballot at. seen is the highest timestamp
+// that the query has found, and promises holds the responses to the ballot.
+func (c *conditional) checkProposal(seen swift.Timestamp, promises *caspaxos.Votes, voters *caspaxos.Config, at swift.Timestamp) error {
 	promised, members := 0, true
 	for id, a := range promises.Responses {
 		members = members && voters.Has(id)
@@ -89,7 +89,6 @@ func (c *conditional) checkProposal(current, promises *caspaxos.Votes, voters *c
 			promised++
 		}
 	}
-	seen := current.Seen()
 	return cmp.Or(
 		assert.Check(2*promised > len(voters.Members), "a majority of the voters has promised a ballot before any accepts it", promised, voters),
 		assert.Check(members, "only members get a ballot", voters),

@@ -94,6 +94,9 @@ func (t *Transaction) Begin(ctx context.Context) error {
 			if err == nil {
 				t.base = r
 			}
+			if err == nil && t.reads > 1 { // it has competitors, whose promises its own would break
+				r.newest = nil
+			}
 			return err
 		}
 		if err := pause(ctx, attempt); err != nil {
