@@ -11,6 +11,8 @@ import (
 	"apus/impl/db/replication"
 	"apus/impl/db/server"
 	"apus/impl/db/store"
+	"apus/impl/lib/groupcommit"
+	"apus/impl/lib/panics"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -31,8 +33,8 @@ func (s *Server) update(ctx context.Context, req *web.Request) *web.Response {
 		return s.Fail(req, err)
 	}
 	items, err := parseRows(body)
-	if err == nil && c.Account == swift.RecordsAccount && len(items) == 1 { // an intent, for which a client waits
-		err = putItem(ctx, b, items[0])
+	if err == nil && c.Account == swift.RecordsAccount && len(items) <= groupcommit.MaxBatch { // intents, for which clients wait
+		err = putItems(ctx, b, items)
 	} else if err == nil {
 		err = b.MergeItems(ctx, items, "")
 	}
@@ -42,12 +44,18 @@ func (s *Server) update(ctx context.Context, req *web.Request) *web.Response {
 	return web.NewResponse(http.StatusAccepted)
 }
 
-// putItem stores one row through the write-ahead log, which is faster than a transaction.
-func putItem(ctx context.Context, b *store.Container, item broker.Item) error {
-	if row, ok := item.Row().(*broker.Object); ok {
-		return b.PutObject(ctx, *row)
+// putItems stores a few rows through the write-ahead log, which is faster than a transaction. They share its syncs.
+func putItems(ctx context.Context, b *store.Container, items []broker.Item) error {
+	var g panics.Group
+	for _, item := range items {
+		g.Go(func() error {
+			if row, ok := item.Row().(*broker.Object); ok {
+				return b.PutObject(ctx, *row)
+			}
+			return b.MergeItems(ctx, []broker.Item{item}, "")
+		})
 	}
-	return b.MergeItems(ctx, []broker.Item{item}, "")
+	return g.Wait()
 }
 
 // parseRows parses the body of an UPDATE.

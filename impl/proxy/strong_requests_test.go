@@ -44,6 +44,10 @@ func startWarm(t *testing.T) (*aio, versioningProxy) {
 // The number of backend requests decides the cost of a small request. Unlike a rate, it is repeatable.
 func TestBackendRequestsOfStrongOperations(t *testing.T) {
 	a, do := startWarm(t)
+	const older, newer = "1700000001.00000", "1700000002.00000"
+	for _, id := range []string{older, newer} {
+		require.Equal(t, 201, do("PUT", "/v/two", "", "X-Timestamp", id))
+	}
 	for _, c := range []struct {
 		method, path string
 		header       []string
@@ -53,12 +57,14 @@ func TestBackendRequestsOfStrongOperations(t *testing.T) {
 		{"GET", "/plain/o", nil, 200, 2},
 		{"POST", "/plain/o", nil, 202, 12},
 		{"DELETE", "/plain/o", nil, 204, 8},
-		{"PUT", "/v/o", nil, 201, 33},
-		{"PUT", "/v/o", nil, 201, 33},
-		{"PUT", "/v/o", []string{swift.BackendIfMatch, md5Of("")}, 201, 33},
+		{"PUT", "/v/o", nil, 201, 26},
+		{"PUT", "/v/o", nil, 201, 26},
+		{"PUT", "/v/o", []string{swift.BackendIfMatch, md5Of("")}, 201, 26},
 		{"PUT", "/v/o", []string{swift.BackendIfMatch, md5Of("other")}, 412, 6},
 		{"GET", "/v/o", nil, 200, 4},
-		{"DELETE", "/v/o", nil, 204, 35},
+		{"DELETE", "/v/o", nil, 204, 25},
+		{"DELETE", "/v/two?version-id=" + older, nil, 204, 23},
+		{"DELETE", "/v/two?version-id=" + newer, nil, 204, 33},
 	} {
 		requests := a.backendRequests(func() { require.Equal(t, c.status, do(c.method, c.path, "", c.header...)) })
 		assert.LessOrEqual(t, len(requests), c.most, "%s %s %v: %v", c.method, c.path, c.header, requests)

@@ -1,5 +1,5 @@
-// Package groupcommit batches concurrent syncs on one file system: callers share one syncfs
-// instead of each calling fsync on every file and directory that it changed.
+// Package groupcommit lets concurrent callers share the cost of making their writes durable. A [Group] shares
+// one syncfs instead of an fsync for every file and directory, and a [Batcher] shares one request.
 package groupcommit
 
 import (

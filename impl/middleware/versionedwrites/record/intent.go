@@ -60,13 +60,19 @@ func (i Intent) row() row {
 	return row{Name: i.name(), CreatedAt: i.queued.Normal(), ContentType: "application/x-versioning-intent", ETag: swift.EmptyMD5}
 }
 
-// queue adds an intent. Those of one subject are in one container, in the order of their times.
+// queue adds an intent. The subject of the first one in a batch chooses the container.
 func (s *Store) queue(ctx context.Context, i Intent) error {
 	if assert.Thorough() {
 		parsed, ok := parseIntent(i.name())
 		assert.That(ok && parsed.Subject == i.Subject, "the object-expirer finds the subject of an intent in its name", i.name())
 	}
-	return s.merge(ctx, queuePrefix+i.digest()[:1], []row{i.row()})
+	return s.Intents.Add(ctx, i, func(ctx context.Context, all []Intent) error {
+		rows := make([]row, len(all))
+		for n, i := range all {
+			rows[n] = i.row()
+		}
+		return s.merge(ctx, queuePrefix+all[0].digest()[:1], rows)
+	})
 }
 
 // merge sends rows to a queue, whose servers create it if necessary.

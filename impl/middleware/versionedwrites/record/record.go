@@ -100,6 +100,7 @@ import (
 	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/lib/atrest"
+	"apus/impl/lib/groupcommit"
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/swift"
@@ -133,6 +134,8 @@ type Store struct {
 	// NewRequest returns a pre-authorized request.
 	NewRequest func(method string, p swift.Path) *web.Request
 	Clock      host.Clock
+	// Intents is shared by the stores of a proxy. It may be nil.
+	Intents *groupcommit.Batcher[Intent]
 }
 
 // StatusError is an unexpected response. Repeating the operation may succeed.
@@ -160,8 +163,10 @@ type record struct {
 	last    decision.Effect // zero if there are no effects
 	// undecided reports that the record may be on a minority of the replicas, and may yet lose to another.
 	undecided bool
-	read      time.Time
-	age       host.Stopwatch
+	// newest is the quorum.NewestHeader of the read, if the swap is to do without a query.
+	newest []string
+	read   time.Time
+	age    host.Stopwatch
 }
 
 func (r *record) name() string { return r.history[len(r.history)-1] }
@@ -188,6 +193,7 @@ func (s *Store) load(ctx context.Context, of Subject) (*record, error) {
 		resp.Discard()
 	}
 	r.at, _ = swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp)) // missing if there has never been one
+	r.newest = resp.Header[quorum.NewestHeader]
 	switch r.exists = resp.OK(); {
 	case resp.Status == http.StatusNotFound:
 		r.history = []string{"@" + r.at.Normal()}
@@ -251,6 +257,9 @@ func (s *Store) swap(ctx context.Context, of Subject, base *record, token, reser
 	req.Header.Set(historyHeader, strings.Join(next.history, " "))
 	req.Header.Set(lastHeader, string(last))
 	swift.UseReserve(req.Header, reserve)
+	if base.newest != nil {
+		req.Header[quorum.NewestHeader] = base.newest
+	}
 	if base.exists {
 		req.Header.Set(swift.BackendIfMatch, "*")
 		req.Header.Set(swift.BackendIfWritten, base.at.Internal())

@@ -73,7 +73,7 @@ func (o *objectRequest) inPolicy(bucket *info.ContainerInfo, policy int) *strong
 }
 
 func (o *objectRequest) records() *record.Store {
-	return &record.Store{Proxy: o.next, Clock: o.mover.Clock, NewRequest: o.ownRequest}
+	return &record.Store{Proxy: o.next, Clock: o.mover.Clock, NewRequest: o.ownRequest, Intents: &o.intents}
 }
 
 // serve dispatches the request. id is its version-id, and at that as a timestamp.

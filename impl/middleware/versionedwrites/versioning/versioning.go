@@ -11,9 +11,11 @@ import (
 	"apus/impl/client/metaupdate"
 	"apus/impl/config"
 	"apus/impl/host"
+	"apus/impl/lib/groupcommit"
 	"apus/impl/lib/keylock"
 	"apus/impl/middleware"
 	"apus/impl/middleware/versionedwrites/archive"
+	"apus/impl/middleware/versionedwrites/record"
 	"apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
@@ -79,6 +81,7 @@ type filter struct {
 	idsAhead swift.Stamps // version ids that are ahead of the clock
 	keys     keylock.Map  // keeps this proxy's commits to one record from competing
 	copies   singleflight.Group
+	intents  groupcommit.Batcher[record.Intent]
 }
 
 var _ web.Handler = (*filter)(nil)
