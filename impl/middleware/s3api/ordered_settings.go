@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
+	"apus/impl/host"
 	"apus/impl/middleware/access"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
@@ -68,8 +69,10 @@ func (h *handlers) run(op operation) (*web.Response, error) {
 				return nil, err
 			}
 		}
+		sw := host.StartStopwatch()
 		resp, err := op.run(h)
 		if f := (*s3err.Error)(nil); !errors.As(err, &f) || f.Reason != settingsChanged || attempt == maxSettingsAttempts {
+			h.call.paceRefusal(err, sw.Elapsed())
 			return resp, err
 		}
 		if err := h.config.refreshSettings(); err != nil {

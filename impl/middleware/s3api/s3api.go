@@ -11,6 +11,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/keylock"
 	"apus/impl/middleware"
 	"apus/impl/middleware/access"
 	"apus/impl/middleware/iam"
@@ -45,6 +46,8 @@ type filter struct {
 	parsed *parsedSettings
 	// largeDeletes bounds the memory of concurrent DeleteObjects requests.
 	largeDeletes admission
+	// refusals holds the keys for which a conditional write has just been refused.
+	refusals *keylock.Map
 }
 
 var (
@@ -62,7 +65,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	policies := env.Swift.Policies
 	f := filter{
 		settings: s, clock: env.Host.Clock, events: env.Events, limits: &env.Swift.Limits, policies: policies, encrypts: env.Info.Encrypts(),
-		capabilities: sync.OnceValue(env.Info.Public), parsed: &parsedSettings{}, largeDeletes: make(admission, documentSlots),
+		capabilities: sync.OnceValue(env.Info.Public), parsed: &parsedSettings{}, largeDeletes: make(admission, documentSlots), refusals: &keylock.Map{},
 		iam: func() *iam.Service { return middleware.Provided[*iam.Service](env.Info) },
 		activeSecretID: func() string { // a keymaster may be built after this filter
 			keys, _ := env.Info.Admin()[keymaster.InfoSection].(keymaster.Info)
