@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/perturb"
 	"apus/impl/ring"
 )
 
@@ -64,7 +65,7 @@ func (n *Nodes) sort(primaries []*Node) {
 	rand.Shuffle(len(primaries), func(i, j int) { primaries[i], primaries[j] = primaries[j], primaries[i] })
 	p := n.opts.Preferences
 	if p != nil && p.Sorting == Nearest {
-		sortByLoad(primaries, n.f.locator.locate(n.ring))
+		sortByLoad(primaries, perturb.Choose(perturb.DistanceIgnored, n.f.locator.locate(n.ring), nil))
 		return
 	}
 	sortByLoad(primaries, nil)
