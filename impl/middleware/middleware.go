@@ -22,7 +22,8 @@
 // A filter must pass on requests with the method TEST. s3api and bulk send these sub-requests so
 // that the auth filter identifies the client; they reach no storage node. If a filter between s3api
 // and the auth filter responds to them itself, signed S3 requests fail. Between s3token and
-// keystoneauth the result is a 503, and the proxy logs the status of the TEST response.
+// keystoneauth the result is a 503, and the proxy logs the status of the TEST response. s3api omits
+// the sub-request only if it knows that no filter needs it; see [Authenticator].
 //
 // An auth filter for S3 verifies web.Request.Proof, sets its Account and User, and calls
 // Request.ResolveAccount. That method replaces the access key in the path of the one sub-request
@@ -32,6 +33,7 @@
 package middleware
 
 import (
+	"context"
 	"maps"
 	"sync"
 
@@ -141,6 +143,15 @@ func Provided[T any](c *Capabilities) (none T) {
 		}
 	}
 	return none
+}
+
+// Authenticator is the handler of an auth filter that s3api can call instead of sending it a TEST sub-request.
+// s3api does so if such filters follow it directly, and Env.After names no other filter that may act on a TEST.
+type Authenticator interface {
+	// Authenticate changes a request that has a Proof as Serve would, but does not pass it on.
+	Authenticate(ctx context.Context, req *web.Request)
+	// Next returns the handler to which Serve passes requests.
+	Next() web.Handler
 }
 
 // ConfiguredUsers is the service of tempauth.

@@ -21,6 +21,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/host"
+	"apus/impl/middleware"
 	"apus/impl/web"
 )
 
@@ -143,6 +144,8 @@ func (s *Scheduler) Install(g *daemon.Group) {
 	g.Between = func(h *host.Host, kind daemon.Kind, next web.Handler) web.Handler {
 		if kind != daemon.ProxyServer {
 			return next
+		} else if auth, ok := next.(middleware.Authenticator); ok {
+			return authFilter{filter{s, h.Name, next}, auth}
 		}
 		return filter{s, h.Name, next}
 	}
@@ -214,6 +217,12 @@ type filter struct {
 	*Scheduler
 	machine string
 	next    web.Handler
+}
+
+// authFilter lets s3api call an auth filter directly, as it does without the scheduler.
+type authFilter struct {
+	filter
+	middleware.Authenticator
 }
 
 // authProbe is the method of a request with which s3api asks the auth filter for the user. It

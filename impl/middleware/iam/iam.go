@@ -71,7 +71,10 @@ const (
 	user = ".iam"
 )
 
-var _ middleware.Constructor = New
+var (
+	_ middleware.Constructor   = New
+	_ middleware.Authenticator = (*filter)(nil)
+)
 
 // New constructs the filter from its options.
 func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
@@ -154,6 +157,16 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	}
 	return f.next.Serve(ctx, req)
 }
+
+// Authenticate implements middleware.Authenticator.
+func (f *filter) Authenticate(ctx context.Context, req *web.Request) {
+	if !req.AuthorizeOverride {
+		f.serveSigned(ctx, req)
+	}
+}
+
+// Next implements middleware.Authenticator.
+func (f *filter) Next() web.Handler { return f.next }
 
 // serveSigned authenticates the first sub-request of an S3 request, and admits it and the others.
 func (f *filter) serveSigned(ctx context.Context, req *web.Request) {

@@ -138,14 +138,13 @@ func (c *call) identify() error {
 	}
 	r := c.request("TEST", "", "")
 	r.Logged, r.AccountPlaceholder = true, true
-	resp := c.next.Serve(c.ctx, r)
-	resp.Discard()
+	status := c.authenticate(r)
 	switch p := c.client.Proof; {
 	case p.Account == "":
 		return c.unauthenticatedError()
 	case p.Project != "" && p.User == "": // keystoneauth has failed, and the access key must not serve as the user's name
 		c.client.Meta.Log.Error("keystoneauth has not identified the user of an S3 request; it failed, or a filter did not pass on the TEST sub-request",
-			"path", c.client.Path, "status", resp.Status)
+			"path", c.client.Path, "status", status)
 		return s3err.ServiceUnavailable.New()
 	}
 	r.ResolveAccount() // ownership must not be decided for the placeholder

@@ -40,6 +40,8 @@ type filter struct {
 	encrypts bool
 	// activeSecretID returns the ID of the root secret with which it does so.
 	activeSecretID func() string
+	// authenticators take the place of the TEST sub-request, unless there are none.
+	authenticators []middleware.Authenticator
 	// gate decides about requests of the Swift API, and about the targets of links.
 	gate *access.Gate
 	// parsed caches the rules of buckets.
@@ -80,7 +82,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	return func(next web.Handler) web.Handler {
 		one := f
-		one.next = &listingRewriter{next}
+		one.next, one.authenticators = &listingRewriter{next}, authenticatorsOf(next, env.After)
 		one.gate = &access.Gate{Next: one.next, Clock: one.clock, AllUsers: s.policiesInSwift}
 		if env.WrapServer != nil {
 			env.WrapServer(one.claim)

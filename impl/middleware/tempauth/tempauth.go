@@ -61,7 +61,10 @@ type filter struct {
 	next web.Handler
 }
 
-var _ middleware.Constructor = New
+var (
+	_ middleware.Constructor   = New
+	_ middleware.Authenticator = (*filter)(nil)
+)
 
 // New reads the users and all other options of the section.
 func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
@@ -100,14 +103,17 @@ func readAuthPrefix(p string) string {
 }
 
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
-	if f.allowOverrides && req.AuthorizeOverride || req.IsPreAuthorized() {
+	if f.isOverridden(req) {
 		return f.next.Serve(ctx, req)
 	}
 	if strings.HasPrefix(req.Path, f.authPrefix) && !req.ForS3() {
 		return f.serveAuth(ctx, req)
 	}
 	if req.Proof != nil {
-		return f.serveSigned(ctx, req)
+		if f.authenticateSigned(req) {
+			return f.serveUser(ctx, req)
+		}
+		return f.next.Serve(ctx, req)
 	}
 	token := req.Header.Get("X-Auth-Token")
 	if token == "" {
@@ -134,6 +140,21 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	f.setUser(req, groups)
 	return f.serveUser(ctx, req)
 }
+
+// isOverridden reports whether an earlier filter has decided about req.
+func (s *settings) isOverridden(req *web.Request) bool {
+	return s.allowOverrides && req.AuthorizeOverride || req.IsPreAuthorized()
+}
+
+// Authenticate implements middleware.Authenticator.
+func (f *filter) Authenticate(_ context.Context, req *web.Request) {
+	if !f.isOverridden(req) {
+		f.authenticateSigned(req)
+	}
+}
+
+// Next implements middleware.Authenticator.
+func (f *filter) Next() web.Handler { return f.next }
 
 // count increments the metric for a request outcome: "unauthorized", "forbidden",
 // "token_denied" or "errors".
@@ -167,21 +188,21 @@ func currentUser(req *web.Request) (groups, id string) {
 	return req.Meta.User, req.Meta.UserID
 }
 
-// serveSigned authenticates req if a configured user signed it. If the account in the path
+// authenticateSigned reports whether a configured user has signed req. If the account in the path
 // is a placeholder, it is replaced by the user's account.
-func (f *filter) serveSigned(ctx context.Context, req *web.Request) *web.Response {
+func (f *filter) authenticateSigned(req *web.Request) bool {
 	p := req.Proof
 	u := f.userByAccessKey(p.AccessKey)
 	if u == nil || !p.Check(u.secret) {
 		f.denyUnlessDecided(req)
-		return f.next.Serve(ctx, req)
+		return false
 	}
 	if account := swift.Unquote(u.storageAccount()); p.Account != account { // write only once: sub-requests share p and may run concurrently
 		p.Account, p.User, p.Buckets, p.Aliases = account, u.id(), u.identity.Buckets, u.identity.Principal.Aliases
 	}
 	req.ResolveAccount()
 	f.setUser(req, u.allGroups)
-	return f.serveUser(ctx, req)
+	return true
 }
 
 // newIdentity returns a configured user as bucket policies know it.

@@ -1,0 +1,44 @@
+package s3api
+
+import (
+	"slices"
+
+	"apus/impl/event"
+	"apus/impl/middleware"
+	"apus/impl/web"
+)
+
+// ignoreAuthentication lists the filters that need not see the TEST sub-request that authenticates a client.
+var ignoreAuthentication = []string{
+	"account_quotas", "bulk", "container_quotas", "copy", "dlo", "encryption", "keymaster", "kmip_keymaster", "kms_keymaster",
+	"proxy_logging", "ratelimit", "read_only", "slo", "staticweb", "symlink", "versioned_writes",
+}
+
+// authenticatorsOf returns the auth filters with which next begins. It returns nil if any other of the
+// filters, whose names are given, may take part in authentication.
+func authenticatorsOf(next web.Handler, names []string) (all []middleware.Authenticator) {
+	for _, name := range names {
+		if a, ok := next.(middleware.Authenticator); ok {
+			all, next = append(all, a), a.Next()
+		} else if !slices.Contains(ignoreAuthentication, name) {
+			return nil
+		}
+	}
+	return all
+}
+
+// authenticate shows a TEST request to the auth filters. It returns the status of the response, or 0 if it has called them directly.
+func (c *call) authenticate(r *web.Request) (status int) {
+	if c.authenticators == nil {
+		resp := c.next.Serve(c.ctx, r)
+		resp.Discard()
+		return resp.Status
+	}
+	for _, a := range c.authenticators {
+		a.Authenticate(c.ctx, r)
+	}
+	r.Meta.Mu.Lock()
+	defer r.Meta.Mu.Unlock()
+	r.Meta.Subject = r.Meta.Subject.Or(event.SubjectOf(r.Path)) // as proxy_logging would, for the labels of metrics
+	return 0
+}
