@@ -33,3 +33,16 @@ func TestClientResponse(t *testing.T) {
 		require.Equal(t, c.want, text(got), "%d %q", c.status, c.body)
 	}
 }
+
+// Filters pass on the header of their caller, which may use it again for a write.
+func TestObjectReadLeavesRequestHeaderUnchanged(t *testing.T) {
+	run(t, "", func(t *testing.T, c *cluster) {
+		c.scriptExisting()
+		c.scripts["object GET"] = object{content: "hello world", etag: "tag", modified: writtenAt}.serve
+		req := c.request("GET", "/v1/a/c/o", "")
+		sent := req.Header.Clone()
+		require.Equal(t, http.StatusOK, c.serve(t, req).status)
+		require.Equal(t, sent, req.Header)
+		require.NotEmpty(t, c.requestsTo("object", "GET")[0].header.Get("X-Timestamp"))
+	})
+}

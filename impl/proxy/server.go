@@ -355,6 +355,8 @@ func (c *call) stampRequest() *web.Response {
 		return nil
 	}
 	c.stamp = c.nextStamp()
-	c.req.Header.Set("X-Timestamp", c.stamp.Internal())
+	if m := c.req.Method; !c.path.IsObject() || m != http.MethodGet && m != http.MethodHead { // filters do not copy the header of a read
+		c.req.Header.Set("X-Timestamp", c.stamp.Internal())
+	}
 	return nil
 }

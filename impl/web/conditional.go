@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -112,6 +113,20 @@ func AddEtagIsAt(req *Request, name string) {
 	req.Header.Set(swift.BackendEtagIsAt, name)
 }
 
+// IgnoringRangeFor returns a copy of a GET or HEAD whose Range the object server ignores if the object has the given
+// metadata. Without a Range, the copy shares the header of r.
+func (r *Request) IgnoringRangeFor(metadata string) *Request {
+	own := *r
+	if r.Header["Range"] != nil {
+		if have := r.Header.Get(swift.BackendIgnoreRangeIfMetadataPresent); have != "" {
+			metadata = have + "," + metadata
+		}
+		own.Header = maps.Clone(r.Header)
+		own.Header.Set(swift.BackendIgnoreRangeIfMetadataPresent, metadata)
+	}
+	return &own
+}
+
 // preconditionStatus returns 304, 412, or 0 if the request should proceed.
 func preconditionStatus(h http.Header, status int, etags []string, modified time.Time) int {
 	if inm := h.Get("If-None-Match"); inm != "" && MatchesAny(inm, etags) {
@@ -203,7 +218,9 @@ func ContentRange(r Range, size int64) string {
 // ParseContentRange parses "bytes 0-99/1000" as [0, 100) of 1000. A size of "*" is returned as
 // -1.
 func ParseContentRange(v string) (r Range, size int64, ok bool) {
-	v, ok = strings.CutPrefix(v, "bytes ")
+	if v, ok = strings.CutPrefix(v, "bytes "); !ok {
+		return Range{}, 0, false
+	}
 	span, total, ok2 := strings.Cut(v, "/")
 	from, to, ok3 := strings.Cut(span, "-")
 	start, err := strconv.ParseInt(from, 10, 64)
@@ -212,7 +229,7 @@ func ParseContentRange(v string) (r Range, size int64, ok bool) {
 	if total == "*" {
 		size, err3 = -1, nil
 	}
-	if !ok || !ok2 || !ok3 || err != nil || err2 != nil || err3 != nil || start < 0 || last < start || size >= 0 && last >= size {
+	if !ok2 || !ok3 || err != nil || err2 != nil || err3 != nil || start < 0 || last < start || size >= 0 && last >= size {
 		return Range{}, 0, false
 	}
 	return Range{Start: start, End: last + 1}, size, true

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"apus/impl/middleware/filtertest"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -245,4 +247,13 @@ func TestRangeSourceFails(t *testing.T) {
 		resp := web.Conditional(filtertest.Request("GET", "/", "Range", "bytes=0-1,3-4"), entity(&ranger{}), web.ConditionalOptions{})
 		_ = resp.Body.Close()
 	})
+}
+
+func TestIgnoringRangeForCopiesOnlyHeaderWithRange(t *testing.T) {
+	req := web.NewRequest("GET", "/v1/a/c/o")
+	own := req.IgnoringRangeFor("A")
+	require.Empty(t, own.Header)
+	own.Header.Set("Range", "bytes=0-1")
+	require.Equal(t, "A,B", req.IgnoringRangeFor("A").IgnoringRangeFor("B").Header.Get(swift.BackendIgnoreRangeIfMetadataPresent))
+	require.Equal(t, http.Header{"Range": {"bytes=0-1"}}, req.Header)
 }

@@ -96,15 +96,8 @@ func validManifest(manifest string) bool {
 
 // get serves GET and HEAD of an object that may be a manifest.
 func (f *filter) get(ctx context.Context, client *web.Request) *web.Response {
-	req := *client
-	req.Header = maps.Clone(client.Header) // a shallow copy suffices to replace headers
-	// Ranges apply to the large object, not to the stored manifest.
-	ignore := manifestHeader
-	if have := req.Header.Get(swift.BackendIgnoreRangeIfMetadataPresent); have != "" {
-		ignore = have + "," + ignore
-	}
-	req.Header.Set(swift.BackendIgnoreRangeIfMetadataPresent, ignore)
-	resp := f.next.Serve(ctx, &req)
+	req := client.IgnoringRangeFor(manifestHeader) // ranges apply to the large object, not to the stored manifest
+	resp := f.next.Serve(ctx, req)
 	manifest, ok := resp.Header[manifestHeader]
 	// A POST can add the header to a static large object, whose filter needs the stored manifest.
 	if !ok || len(manifest) == 0 || config.Truth(resp.Header.Get("X-Static-Large-Object")) {
@@ -120,7 +113,8 @@ func (f *filter) get(ctx context.Context, client *web.Request) *web.Response {
 	if !ok || container == "" {
 		return web.NewResponse(http.StatusConflict) // set by a POST, which is not validated
 	}
+	req.Header = maps.Clone(req.Header) // the response changes it, and reads it while the body is sent
 	req.InheritLink(resp.Header)
-	d := &object{filter: f, ctx: ctx, req: &req, container: container, prefix: prefix}
+	d := &object{filter: f, ctx: ctx, req: req, container: container, prefix: prefix}
 	return d.respond(resp)
 }

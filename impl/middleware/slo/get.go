@@ -19,29 +19,32 @@ import (
 // get serves GET and HEAD of an object that may be a manifest.
 func (f *filter) get(ctx context.Context, client *web.Request) *web.Response {
 	query := client.Query()
-	req := *client
-	req.Header = maps.Clone(client.Header) // a shallow copy suffices to replace headers
 	if query.Get("multipart-manifest") == "get" {
-		return f.getManifest(ctx, &req, query.Get("format") == "raw")
+		own := *client // the proxy modifies the request
+		return f.getManifest(ctx, &own, query.Get("format") == "raw")
 	}
-	// Have the object server evaluate conditions against the large object's ETag, if it is
-	// stored, and always send the entire manifest.
-	web.AddEtagIsAt(&req, etagHeader)
-	ignoreRangeForManifests(req.Header)
-	resp, cached := f.open(ctx, &req)
+	// Have the object server always send the entire manifest, and evaluate conditions against
+	// the large object's ETag, if it is stored.
+	req := client.IgnoringRangeFor(markerHeader)
+	if h := req.Header; h["If-Match"] != nil || h["If-None-Match"] != nil || h["If-Range"] != nil {
+		req.Header = maps.Clone(h)
+		web.AddEtagIsAt(req, etagHeader)
+	}
+	resp, cached := f.open(ctx, req)
 	if !isLarge(resp) {
 		return resp
 	}
-	part, errResp := partNumber(&req)
+	req.Header = maps.Clone(req.Header) // the response changes it, and reads it while the body is sent
+	part, errResp := partNumber(req)
 	if errResp != nil {
 		resp.Abandon()
 		return errResp
 	}
 	if cached != nil {
 		resp.Abandon()
-		return f.respond(ctx, &req, resp, cached, part)
+		return f.respond(ctx, req, resp, cached, part)
 	}
-	return f.serveLarge(ctx, &req, resp, part)
+	return f.serveLarge(ctx, req, resp, part)
 }
 
 // open requests the object. If the response describes a cached manifest, open
@@ -63,16 +66,6 @@ func (f *filter) open(ctx context.Context, req *web.Request) (*web.Response, *in
 	}
 	resp := f.next.Serve(ctx, req)
 	return resp, f.cache.get(key, resp)
-}
-
-// ignoreRangeForManifests makes the object server ignore Range for a manifest, but not for
-// other objects.
-func ignoreRangeForManifests(h http.Header) {
-	ignore := h.Get(swift.BackendIgnoreRangeIfMetadataPresent)
-	if ignore != "" {
-		ignore += ","
-	}
-	h.Set(swift.BackendIgnoreRangeIfMetadataPresent, ignore+markerHeader)
 }
 
 func isLarge(resp *web.Response) bool { return config.Truth(resp.Header.Get(markerHeader)) }
@@ -237,7 +230,7 @@ func partNumber(req *web.Request) (int, *web.Response) {
 // getManifest serves the manifest itself, as stored or, if raw is set, in the format of a PUT.
 func (f *filter) getManifest(ctx context.Context, req *web.Request, raw bool) *web.Response {
 	if raw = raw && req.Method == http.MethodGet; raw {
-		ignoreRangeForManifests(req.Header)
+		req = req.IgnoringRangeFor(markerHeader)
 	}
 	resp := f.next.Serve(ctx, req)
 	if raw && isLarge(resp) && resp.Status != http.StatusOK {

@@ -2,7 +2,6 @@ package symlink
 
 import (
 	"context"
-	"maps"
 	"net/http"
 	"strings"
 
@@ -30,16 +29,9 @@ func (f *filter) getLink(ctx context.Context, req *web.Request) *web.Response {
 
 // get follows links and serves the final target.
 func (f *filter) get(ctx context.Context, client *web.Request) *web.Response {
-	req := *client
-	req.Header = maps.Clone(client.Header) // a shallow copy suffices to replace one header
-	// Ignore Range for a link: it is empty, so the response would be a 416.
-	if have := req.Header.Get(swift.BackendIgnoreRangeIfMetadataPresent); have != "" {
-		req.Header.Set(swift.BackendIgnoreRangeIfMetadataPresent, have+","+storedTarget)
-	} else {
-		req.Header.Set(swift.BackendIgnoreRangeIfMetadataPresent, storedTarget)
-	}
-	w := walk{filter: f, origin: &req}
-	return w.follow(ctx, &req, "", true)
+	req := client.IgnoringRangeFor(storedTarget) // a link is empty, so the response would be a 416
+	w := walk{filter: f, origin: req}
+	return w.follow(ctx, req, "", true)
 }
 
 // walk follows links for one request.

@@ -92,7 +92,7 @@ func TestHopsCarryTheRequest(t *testing.T) {
 	s.link("/c/l", "d/o", "")
 	req := filtertest.Request("GET", "/v1/a/c/l?multipart-manifest=get&part-number=2", "X-Auth-Token", "t",
 		"X-Backend-Etag-Is-At", "X-Foo", swift.BackendIgnoreRangeIfMetadataPresent, "X-Static-Large-Object", "X-Newest", "true",
-		"X-Backend-Storage-Policy-Index", "1", swift.BackendAllowReservedNames, "true", "Referer", "http://r")
+		"X-Backend-Storage-Policy-Index", "1", swift.BackendAllowReservedNames, "true", "Referer", "http://r", "Range", "bytes=0-")
 	if got := filtertest.Do(h, req); got.Status != 200 {
 		t.Fatalf("%+v", got)
 	}
