@@ -10,9 +10,22 @@ import (
 	"apus/impl/web"
 )
 
+// values returns the values of the signed headers, or false if one is missing.
+func (r *request) values(names []string) ([]string, bool) {
+	all := make([]string, len(names))
+	for i, name := range names {
+		values, ok := r.lookUp(name)
+		if !ok {
+			return nil, false
+		}
+		all[i] = strings.Join(values, ",")
+	}
+	return all, true
+}
+
 // canonical returns the canonical request of version 4. names lists the signed headers in
-// order, and isSpace selects what is collapsed in their values. It returns false if one is missing.
-func (r *request) canonical(names []string, s *Signature, isSpace func(rune) bool) (string, bool) {
+// order, and isSpace selects what is collapsed in their values.
+func (r *request) canonical(names, values []string, s *Signature, isSpace func(rune) bool) string {
 	var b strings.Builder
 	b.Grow(512)
 	write := func(texts ...string) {
@@ -23,26 +36,23 @@ func (r *request) canonical(names []string, s *Signature, isSpace func(rune) boo
 	write(r.Method, "\n", swift.QuotePath(r.Path), "\n")
 	r.writeQuery(&b, s.Presigned)
 	b.WriteByte('\n')
-	for _, name := range names {
-		if _, ok := r.lookUp(name); !ok {
-			return "", false
-		}
-		value := r.value(name)
+	for i, name := range names {
+		value := values[i]
 		if strings.ContainsFunc(value, isSpace) {
 			value = strings.Join(strings.FieldsFunc(value, isSpace), " ")
 		}
 		write(name, ":", value, "\n")
 	}
 	write("\n", strings.Join(names, ";"), "\n", cmp.Or(s.Content.Sum, Unsigned))
-	return b.String(), true
+	return b.String()
 }
 
 func isBlank(c rune) bool { return c == ' ' }
 
-// hasOtherSpace reports whether a header has white space other than U+0020. botocore and minio-go
+// hasOtherSpace reports whether a value has white space other than U+0020. botocore and minio-go
 // collapse it, and the SDK for Go does not.
-func (r *request) hasOtherSpace(name string) bool {
-	return strings.ContainsFunc(r.value(name), func(c rune) bool { return !isBlank(c) && unicode.IsSpace(c) })
+func hasOtherSpace(value string) bool {
+	return strings.ContainsFunc(value, func(c rune) bool { return !isBlank(c) && unicode.IsSpace(c) })
 }
 
 // writeQuery writes all parameters except the signature, sorted by name and value.

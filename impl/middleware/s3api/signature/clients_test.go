@@ -100,6 +100,9 @@ func TestRecorded(t *testing.T) {
 			if !s.Proof().Check(signtest.Example().Secret) {
 				t.Errorf("mismatch: %v", s.Mismatch().Fields)
 			}
+			if check := s.Proof().Check; check("another secret") || !check(signtest.Example().Secret) {
+				t.Error("an earlier check has changed the result")
+			}
 		})
 	}
 }

@@ -62,6 +62,7 @@ type Signature struct {
 	last      link     // the most recently checked, which may be that of a chunk
 	keys      *KeyCache
 	key       atomic.Pointer[[]byte]
+	accepted  atomic.Pointer[string] // the secret that has produced a version 4 signature
 	checked   atomic.Bool            // an auth filter has a secret for AccessKey
 	refused   atomic.Pointer[string] // that secret, if it has not produced a version 4 signature
 }
@@ -145,6 +146,9 @@ func (s *Signature) check(secret string) bool {
 		signs := func(text string) bool { return text != "" && equal(s.signV2(secret, text), s.head.signature) }
 		return signs(s.head.text) || signs(s.altText) || slices.ContainsFunc(s.tokenless, signs)
 	}
+	if known := s.accepted.Load(); known != nil && equal(*known, secret) {
+		return true
+	}
 	key := s.keys.verify(keyInputs{secret, s.scope}, s.head)
 	if key == nil && s.altText != "" {
 		key = s.keys.verify(keyInputs{secret, s.scope}, link{s.altText, s.head.signature})
@@ -154,6 +158,7 @@ func (s *Signature) check(secret string) bool {
 		return false
 	}
 	s.key.CompareAndSwap(nil, &key)
+	s.accepted.Store(new(secret))
 	return true
 }
 

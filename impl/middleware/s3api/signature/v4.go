@@ -21,22 +21,28 @@ func (r *request) headerV4(auth string) (*Signature, *s3err.Error) {
 	if f != nil {
 		return nil, f
 	}
-	part := map[string]string{}
+	var credentialText, signedHeaders, signature string
 	for item := range strings.SplitSeq(auth[len(algorithm):], ",") {
-		name, value, _ := strings.Cut(strings.TrimSpace(item), "=")
-		part[name] = value
+		switch name, value, _ := strings.Cut(strings.TrimSpace(item), "="); name {
+		case "Credential":
+			credentialText = value
+		case "SignedHeaders":
+			signedHeaders = value
+		case "Signature":
+			signature = value
+		}
 	}
-	c, f := parseCredential(part["Credential"])
+	c, f := parseCredential(credentialText)
 	switch {
 	case f != nil:
 		return nil, f
-	case part["Signature"] == "":
+	case signature == "":
 		return nil, s3err.AccessDenied.WithReason("invalid_header_auth")
-	case part["SignedHeaders"] == "":
+	case signedHeaders == "":
 		return nil, s3err.AuthorizationHeaderMalformed.New()
 	}
 	s := &Signature{Version: 4, AccessKey: c.key, Time: t, keys: r.Keys}
-	return r.finishV4(s, c, part["SignedHeaders"], part["Signature"])
+	return r.finishV4(s, c, signedHeaders, signature)
 }
 
 // urlV4 parses the same fields from query parameters.
@@ -133,14 +139,14 @@ func (r *request) finishV4(s *Signature, c credential, signedHeaders, signature 
 	if f := r.checkUnsigned(isSigned, hasSignedForm); f != nil {
 		return nil, f
 	}
-	var ok bool
-	if s.canonical, ok = r.canonical(names, s, unicode.IsSpace); !ok {
+	values, ok := r.values(names)
+	if !ok {
 		return nil, s3err.SignatureDoesNotMatch.New()
 	}
+	s.canonical = r.canonical(names, values, s, unicode.IsSpace)
 	s.begin(s.stringToSignV4(algorithm, hexSum(s.canonical)), signature)
-	if slices.ContainsFunc(names, r.hasOtherSpace) {
-		text, _ := r.canonical(names, s, isBlank)
-		s.altText = s.stringToSignV4(algorithm, hexSum(text))
+	if slices.ContainsFunc(values, hasOtherSpace) {
+		s.altText = s.stringToSignV4(algorithm, hexSum(r.canonical(names, values, s, isBlank)))
 	}
 	return s, nil
 }
