@@ -81,7 +81,6 @@ func field(name string, anonymise func(string) string) (func(*format, *record) s
 
 // line renders the record with the template.
 func (f *format) line(r *record) string {
-	f.secrets.Header(r.header)
 	r.query = f.secrets.Query(r.query)
 	return f.template.Line(r, func(v string) string { return swift.Quote(v, ":/{}") })
 }
@@ -94,10 +93,10 @@ var textFields = fields{
 	"remote_addr":    func(_ *format, r *record) string { return r.remoteIP() },
 	"domain":         func(_ *format, r *record) string { return withoutPort(r.host) },
 	"path":           func(_ *format, r *record) string { return r.pathQuery() },
-	"referer":        func(_ *format, r *record) string { return r.header.Get("Referer") },
-	"user_agent":     func(_ *format, r *record) string { return r.header.Get("User-Agent") },
+	"referer":        func(f *format, r *record) string { return f.secrets.URL(r.referer) },
+	"user_agent":     func(_ *format, r *record) string { return r.agent },
 	"headers":        func(f *format, r *record) string { return f.loggedHeaders(r) },
-	"client_etag":    func(_ *format, r *record) string { return r.header.Get("Etag") },
+	"client_etag":    func(_ *format, r *record) string { return r.etag },
 	"account":        func(_ *format, r *record) string { return r.names().Account },
 	"container":      func(_ *format, r *record) string { return r.names().Container },
 	"object":         func(_ *format, r *record) string { return r.names().Object },
@@ -109,11 +108,11 @@ var plainFields = fields{
 	"protocol":        func(_ *format, r *record) string { return r.protocol },
 	"status_int":      func(_ *format, r *record) string { return number(int64(r.status)) },
 	"wire_status_int": func(_ *format, r *record) string { return number(int64(r.wireStatus)) },
-	"auth_token":      func(_ *format, r *record) string { return r.header.Get("X-Auth-Token") },
+	"auth_token":      func(f *format, r *record) string { return f.secrets.Cut(r.token) },
 	"bytes_recvd":     func(_ *format, r *record) string { return number(r.received) },
 	"bytes_sent":      func(_ *format, r *record) string { return number(r.sent) },
 	"transaction_id":  func(_ *format, r *record) string { return r.txn },
-	"request_time":    func(_ *format, r *record) string { return fmt.Sprintf("%.4f", r.elapsed.Seconds()) },
+	"request_time":    func(_ *format, r *record) string { return strconv.FormatFloat(r.elapsed.Seconds(), 'f', 4, 64) },
 	"ttfb":            func(_ *format, r *record) string { return firstByte(r) },
 	"source":          func(_ *format, r *record) string { return r.source },
 	"log_info":        func(_ *format, r *record) string { return r.info },
@@ -171,6 +170,7 @@ func (f *format) loggedHeaders(r *record) string {
 	if !f.headers {
 		return ""
 	}
+	f.secrets.Header(r.header)
 	var lines []string
 	add := func(name, value string) {
 		if f.headersOnly == nil || f.headersOnly[strings.ToLower(name)] {

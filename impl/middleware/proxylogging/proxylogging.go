@@ -142,7 +142,12 @@ func (f *filter) begin(req *web.Request, subject event.Subject) *entry {
 	}
 	x.rec = record{
 		start: f.clock.Now(), method: req.Method, path: req.Path, query: req.RawQuery, protocol: req.Proto,
-		host: req.Host, remote: req.RemoteAddr, header: req.Header.Clone(), source: req.Source,
+		host: req.Host, remote: req.RemoteAddr, source: req.Source,
+	}
+	h := req.Header
+	x.rec.referer, x.rec.agent, x.rec.token, x.rec.etag = h.Get("Referer"), h.Get("User-Agent"), h.Get("X-Auth-Token"), h.Get("Etag")
+	if x.rec.forwardedFor = forwardedFor(h); f.fmt.headers {
+		x.rec.header = h.Clone()
 	}
 	return x
 }
@@ -258,7 +263,10 @@ type record struct {
 	method, path    string // path decoded
 	query, protocol string
 	host, remote    string
-	header          http.Header
+	forwardedFor    string
+	referer, agent  string
+	token, etag     string
+	header          http.Header // nil unless the line shows headers
 	status          int
 	wireStatus      int
 	received, sent  int64
@@ -276,17 +284,12 @@ func (r *record) firstByte() time.Duration {
 }
 
 // clientIP is the best guess at the end user's address.
-func (r *record) clientIP() string {
-	if ip := r.header.Get("X-Cluster-Client-Ip"); ip != "" {
-		return ip
-	}
-	if list := r.header.Get("X-Forwarded-For"); list != "" {
-		first, _, _ := strings.Cut(list, ",")
-		if first = strings.TrimSpace(first); first != "" {
-			return first
-		}
-	}
-	return r.remoteIP()
+func (r *record) clientIP() string { return cmp.Or(r.forwardedFor, r.remoteIP()) }
+
+// forwardedFor returns the address that a load balancer has reported, or "".
+func forwardedFor(h http.Header) string {
+	first, _, _ := strings.Cut(h.Get("X-Forwarded-For"), ",")
+	return cmp.Or(h.Get("X-Cluster-Client-Ip"), strings.TrimSpace(first))
 }
 
 func (r *record) remoteIP() string { return withoutPort(r.remote) }
