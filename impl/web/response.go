@@ -67,7 +67,7 @@ func DeviceFull(device string) *Response {
 
 // standardText returns the short HTML page for a status.
 func standardText(status int) string {
-	return fmt.Sprintf("<html><h1>%s</h1><p>%s</p></html>", StatusText(status), statusExplanation(status))
+	return "<html><h1>" + StatusText(status) + "</h1><p>" + statusExplanation(status) + "</p></html>"
 }
 
 // unknownDrive is the placeholder for the device name in a 507 response.

@@ -112,8 +112,11 @@ func (h *lifecycleHandler) addExpirationHeader(resp *web.Response, object http.H
 		return
 	}
 	text := chunks.JoinSysmeta(have.Sysmeta, registry.RulesKey)
+	if text == "" {
+		return
+	}
 	created, ok := web.ParseDate(resp.Header.Get("Last-Modified"))
-	if text == "" || !ok || resp.Header.Get("X-Delete-At") != "" {
+	if !ok || resp.Header.Get("X-Delete-At") != "" {
 		return
 	}
 	rules := decodeSettingCached(&c.parsed.lifecycle, text)

@@ -18,7 +18,9 @@ import (
 func (c *call) translateHeaders(resp *web.Response) {
 	h := http.Header{}
 	for name, values := range resp.Header {
-		if to, v := translateHeader(name, values[0]); to != "" {
+		if to, v := translateHeader(name, values[0]); to != "" && v == values[0] {
+			h[to] = values[:1:1]
+		} else if to != "" {
 			h[to] = []string{v}
 		}
 	}

@@ -64,6 +64,9 @@ func ValidValue(value string) bool {
 // CanonicalName returns the map key for a field name. It is like [http.CanonicalHeaderKey],
 // but also canonicalizes names that are not tokens.
 func CanonicalName(name string) string {
+	if isCanonical(name) {
+		return name
+	}
 	if union, _ := classesOf(name); union&(high|separator) == 0 {
 		return textproto.CanonicalMIMEHeaderKey(name)
 	}
@@ -79,6 +82,20 @@ func CanonicalName(name string) string {
 		upper = c == '-'
 	}
 	return string(key)
+}
+
+// isCanonical reports whether the letters of name are capitals exactly at its start and after dashes.
+func isCanonical(name string) bool {
+	wrong := byte('a')
+	for i := range len(name) {
+		if name[i]-wrong < 26 {
+			return false
+		}
+		if wrong = 'A'; name[i] == '-' {
+			wrong = 'a'
+		}
+	}
+	return true
 }
 
 // parseFields parses field lines up to the empty line. If lenient is set, it applies repairField
