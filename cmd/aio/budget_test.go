@@ -40,8 +40,8 @@ func TestCostOfSmallRequests(t *testing.T) {
 		config   aio.Config
 		put, get cost
 	}{
-		{"three replicas", aio.Config{}, cost{1450, 160}, cost{400, 21}},
-		{"one strong replica", aio.Config{Nodes: 1, Consistency: aio.Strong}, cost{950, 69}, cost{450, 25}},
+		{"three replicas", aio.Config{}, cost{1420, 160}, cost{335, 21}},
+		{"one strong replica", aio.Config{Nodes: 1, Consistency: aio.Strong}, cost{950, 69}, cost{390, 25}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.config.Dir, c.config.Reconfigure, c.config.Buckets = t.TempDir(), true, oneBucket()
