@@ -13,6 +13,7 @@ import (
 	"mime/multipart"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"apus/impl/client/backend"
@@ -34,6 +35,7 @@ type upload struct {
 	docs       *multipart.Reader // nil for a plain body
 	boundary   string
 	footer     bool // a metadata document follows
+	checksums  bool // it has swift.BackendObjChecksums
 	multiphase bool // a commit document follows
 	body       *errorRecorder
 }
@@ -66,6 +68,7 @@ func (c *call) openUpload(size int64) (*upload, error) {
 	if !u.footer && !u.multiphase {
 		return u, nil
 	}
+	u.checksums = u.footer && c.boolHeader(swift.BackendObjChecksums)
 	if u.boundary = c.Header.Get(swift.BackendObjMultipartMimeBoundary); u.boundary == "" {
 		return nil, uploadError(swift.Invalid, "no MIME boundary")
 	}
@@ -183,6 +186,17 @@ func parseFooter(sum string, content []byte) (diskfile.Metadata, error) {
 		}
 	}
 	return footers, nil
+}
+
+// acceptChecksums verifies the written body against the footer swift.BackendObjChecksums, and gives it its ETag.
+func acceptChecksums(w *diskfile.Writer, footer string) error {
+	md5Text, crcText, _ := strings.Cut(footer, " ")
+	sum, md5Err := hex.DecodeString(md5Text)
+	crc, crcErr := strconv.ParseUint(crcText, 16, 32)
+	if md5Err != nil || crcErr != nil || len(sum) != md5.Size {
+		return uploadError(swift.Invalid, "no valid checksums in footer")
+	}
+	return w.AcceptETag(hex.EncodeToString(sum), uint32(crc))
 }
 
 // finish reads the rest of the request, so that the object is stored only after the proxy has

@@ -6,6 +6,7 @@ import (
 	"crypto/md5"
 	"encoding/hex"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"net"
 	"net/http"
@@ -119,6 +120,39 @@ func TestFooters(t *testing.T) {
 				checkHeaders(t, got, tc.want)
 			})
 		})
+	}
+}
+
+func TestChecksumsInFooter(t *testing.T) {
+	for _, conf := range []string{"", "block_checksums = false\n"} {
+		for _, body := range []string{"", "hello", strings.Repeat("0123456789", 30_000)} {
+			crc := fmt.Sprintf(" %08x", crc32.Checksum([]byte(body), crc32.MakeTable(crc32.Castagnoli)))
+			for _, tc := range []struct {
+				name, footer, etag string
+				status             int
+			}{
+				{"matching", sum(body) + crc, sum(body), 201},
+				{"other CRC32C", sum(body) + " 00000001", sum(body), 500},
+				{"other ETag", sum(body) + crc, sum("other"), 422},
+				{"no CRC32C", sum(body), "", 400},
+				{"short MD5", "00" + crc, "", 400},
+				{"empty", "", "", 400},
+			} {
+				t.Run(fmt.Sprint(tc.name, len(body), conf), func(t *testing.T) {
+					bubble(t, conf, func(t *testing.T, n *node) {
+						text := mime(objectDoc(body), footerDoc(fmt.Sprintf(`{%q: %q}`, swift.BackendObjChecksums, tc.footer)))
+						header := []string{swift.BackendObjChecksums, "yes", swift.BackendObjContentLength, fmt.Sprint(len(body)), "Etag", tc.etag}
+						checkStatus(t, n.putChunked(1, strings.NewReader(text), append(header, footerHeaders...)...), tc.status)
+						got := n.do("GET", target, "")
+						if tc.status != 201 {
+							checkStatus(t, got, 404)
+						} else if checkHeaders(t, got, map[string]string{"Etag": `"` + sum(body) + `"`}); got.Body != body {
+							t.Errorf("got %d bytes, want %d", len(got.Body), len(body))
+						}
+					})
+				})
+			}
+		}
 	}
 }
 

@@ -75,6 +75,9 @@ func (c *call) store(w *diskfile.Writer, size int64) (md diskfile.Metadata, resp
 	if err != nil {
 		return nil, c.errorResponse(err)
 	}
+	if up.checksums {
+		w.SkipMD5()
+	}
 	if resp := c.receive(w, up.object, size); resp != nil {
 		return nil, resp
 	}
@@ -82,6 +85,9 @@ func (c *call) store(w *diskfile.Writer, size int64) (md diskfile.Metadata, resp
 		return nil, c.errorResponse(err)
 	}
 	footers, err := up.footers()
+	if err == nil && up.checksums {
+		err = acceptChecksums(w, footers[swift.BackendObjChecksums])
+	}
 	if err != nil {
 		return nil, c.errorResponse(err)
 	}

@@ -63,6 +63,7 @@ func readOptions(s *config.Section, policies *policy.Set) options {
 			PostQuorumTimeout:   max(1, s.Seconds("post_quorum_timeout", 500*time.Millisecond)), // zero means default
 			ClientChunkSize:     int(s.Int("client_chunk_size", 65536, 1, 64<<20)),
 			InlinePut:           int(s.Int("inline_put_size", inlinePut, 0, 1<<20)),
+			HashAbove:           64 << 10, // for less, the footer costs about as much as it saves
 			SuppressionInterval: max(1, s.Seconds("error_suppression_interval", time.Minute)),
 			SuppressionLimit:    int(s.Int("error_suppression_limit", 10, 0, maxValue)),
 		},

@@ -120,6 +120,10 @@ const (
 
 // Object PUTs whose body is a sequence of MIME documents.
 const (
+	// BackendObjChecksums, as a header, announces a footer of the same name with the MD5 and the CRC32C of the
+	// object, in hexadecimal and separated by a space. The object server then computes only the CRC32C.
+	BackendObjChecksums = "X-Backend-Obj-Checksums"
+
 	BackendObjContentLength         = "X-Backend-Obj-Content-Length"
 	BackendObjMetadataFooter        = "X-Backend-Obj-Metadata-Footer"
 	BackendObjMultipartMimeBoundary = "X-Backend-Obj-Multipart-Mime-Boundary"

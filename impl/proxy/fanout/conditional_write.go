@@ -36,6 +36,7 @@ type replicaEncoder struct {
 	in      *ClientBody
 	needed  int
 	mime    backend.MIMEBody
+	sums    *checksums  // nil if the nodes compute the MD5
 	footers http.Header // of the request, sent with the ballot
 }
 
@@ -43,6 +44,7 @@ func (e *replicaEncoder) Quorum() int { return e.needed }
 
 func (e *replicaEncoder) Request(h http.Header) backend.Request {
 	e.mime.SetHeaders(h, e.r.Length)
+	e.sums.announce(h)
 	return backend.Request{Header: h, ContentLength: -1}
 }
 
@@ -51,7 +53,7 @@ func (e *replicaEncoder) Send(nodes *Uploads) (a Result, done bool, err error) {
 	nodes.feedFraming(e.mime.Preamble())
 	e.in = &ClientBody{Body: e.r.Body, Entity: e.r.Entity, Length: e.r.Length, Max: e.r.MaxSize}
 	for err == nil && len(nodes.live) >= e.needed {
-		err = nodes.feed(e.in)
+		err = nodes.feed(e.in, e.sums)
 	}
 	if err != nil && err != io.EOF {
 		return a, true, err
@@ -68,7 +70,7 @@ func (e *replicaEncoder) Commit(ballot http.Header) (sent bool, err error) {
 		return false, err
 	}
 	maps.Copy(ballot, e.footers)
-	footer, err := e.mime.Footer(ballot)
+	footer, err := e.mime.Footer(e.sums.footers(ballot))
 	if err != nil {
 		return false, err
 	}
@@ -98,7 +100,7 @@ func (c *conditional) stage(to []int) (a Result, done bool, err error) {
 	n := len(c.nodes)
 	u := &stagedUpload{Uploads: c.f.Uploads(c.ctx, c.iter, c.r.Entity, c.r.TxnID, c.r.Length, n), encoder: c.r.Encoder}
 	if c.upload = u; u.encoder == nil {
-		u.encoder = &replicaEncoder{r: c.r, needed: c.needed(), mime: backend.MIMEBody{Boundary: rand.Text()}}
+		u.encoder = &replicaEncoder{r: c.r, needed: c.needed(), mime: backend.MIMEBody{Boundary: rand.Text()}, sums: c.f.newChecksums(c.r.Length)}
 	}
 	u.Require(c.needed(), true)
 	for i, node := range c.nodes {

@@ -26,6 +26,19 @@
 // pending when a quorum has responded may finish in the background: the Fanout owns these
 // stragglers, the node timeout bounds each of them, and Close waits for them.
 //
+// # What each byte of an upload meets
+//
+// For a replicated object whose length is declared and above Config.HashAbove:
+//
+//	where          pass                      protects
+//	s3api          SHA-256 or S3 checksum    from client to proxy, if the client sends one
+//	proxy          MD5                       the ETag; from client to proxy, if the client sends one
+//	proxy          CRC32C                    from proxy to object server
+//	other machine  TLS, at both ends         against other hosts, if configured
+//	object server  CRC32C                    the same as the proxy's, and as block checksums the disk
+//
+// Each object server computes the MD5 of other bodies itself. So do Python Swift and earlier releases for all.
+//
 // # Slow primaries
 //
 // A handoff replaces a primary that is slow to accept an upload, with two exceptions. In a strong
@@ -60,6 +73,7 @@ type Config struct {
 	PostQuorumTimeout      time.Duration // how long to wait for stragglers after a quorum; default 0.5 s
 	ClientChunkSize        int           // of a PUT's body; default 64 KiB
 	InlinePut              int           // PUT bodies up to this size are sent with the headers; default none
+	HashAbove              int64         // the proxy computes the MD5 of larger PUT bodies for the nodes; default none
 	SuppressionLimit       int           // errors tolerated before a node is error-limited; default 10, negative: none
 	SuppressionInterval    time.Duration // how long a node stays error-limited at most; default 60 s
 	// Timed is set if any Preferences sort by timing.

@@ -57,7 +57,7 @@ func (r *PutRequest) CountsPrimaries() bool {
 // packets. Nodes that then reject the body are still replaced. However, a minority that
 // accepted it keeps the object even if there is no quorum and the client receives an error.
 //
-// Footers are added to the headers of a small body. A streamed body with footers is sent as a
+// Footers are added to the headers of a small body. A streamed body with footers or checksums is sent as a
 // backend.MIMEBody.
 func (f *Fanout) Put(ctx context.Context, r PutRequest) (Result, error) {
 	p := &putter{
@@ -89,10 +89,11 @@ func (p *putter) run() (Result, error) {
 		if err := p.readBody(); err != nil {
 			return Result{}, err
 		}
-	} else if r.Footers != nil || r.Nodes.displaced { // a node cannot commit before it has the footer
-		p.mime = &backend.MIMEBody{Boundary: rand.Text()}
+	} else if p.sums = f.newChecksums(r.Length); p.sums != nil || r.Footers != nil || r.Nodes.displaced {
+		p.mime = &backend.MIMEBody{Boundary: rand.Text()} // a node cannot commit before it has the footer
 		for _, h := range r.Headers {
 			p.mime.SetHeaders(h, r.Length)
+			p.sums.announce(h)
 		}
 	}
 	if a, done, err := p.connect(); done || err != nil {
@@ -122,6 +123,7 @@ type putter struct {
 	n        int               // replicas
 	body     []byte            // sent with the headers; nil if the body is streamed
 	mime     *backend.MIMEBody // nil if the body is sent without framing
+	sums     *checksums        // nil if the nodes compute the MD5
 	complete bool              // the live nodes have received the entire body
 }
 
@@ -214,7 +216,7 @@ func (p *putter) transfer() (a Result, refused bool, err error) {
 		p.feedFraming(p.mime.Preamble())
 	}
 	for {
-		err := p.feed(p.in)
+		err := p.feed(p.in, p.sums)
 		switch {
 		case err == io.EOF:
 			return p.finish()
@@ -224,13 +226,14 @@ func (p *putter) transfer() (a Result, refused bool, err error) {
 	}
 }
 
-// feed reads one chunk and sends it to all nodes.
-func (u *Uploads) feed(in io.Reader) error {
+// feed reads one chunk, adds it to sums and sends it to all nodes.
+func (u *Uploads) feed(in io.Reader, sums *checksums) error {
 	c := u.f.chunks.Get()
 	defer c.Release()
 	n, err := in.Read(perturb.Choose(perturb.PutShortRead, c.Space(), c.Space()[:1]))
 	if c.SetLen(n); n > 0 {
 		u.fed += int64(n)
+		sums.add(c.Bytes())
 		u.Feed(func(*Upload) *backend.Chunk { return c })
 	}
 	return err
@@ -281,7 +284,7 @@ func (p *putter) footer() (text []byte, err error) {
 			return nil, err
 		}
 	}
-	return p.mime.Footer(footers)
+	return p.mime.Footer(p.sums.footers(footers))
 }
 
 // gather waits for the responses of the nodes that receive the entire body. replace, if not

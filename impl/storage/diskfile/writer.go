@@ -3,12 +3,15 @@ package diskfile
 import (
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"hash"
+	"hash/crc32"
 	"math"
 	"math/rand/v2"
 	"path"
 	"strconv"
 
+	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/lib/md5sum"
 	"apus/impl/perturb"
@@ -33,6 +36,12 @@ type Writer struct {
 	body             []byte     // copy of the body for the write-ahead log
 	buffering        bool       // body holds everything written so far
 	done             bool       // the file is closed or linked
+
+	// Used only after SkipMD5.
+
+	skipsMD5 bool
+	crc      uint32 // CRC32C of the body, unless blocks has it
+	etag     string // set by AcceptETag
 
 	// Promise, if set before Commit, must still hold for the write to succeed.
 	Promise *Promise
@@ -199,8 +208,12 @@ func (w *Writer) Write(p []byte) (int, error) {
 	n, err := w.bodyFile().Write(p)
 	if w.blocks != nil {
 		w.blocks.add(p[:n])
+	} else if w.skipsMD5 {
+		w.crc = crc32.Update(w.crc, castagnoli, p[:n])
 	}
-	w.sum.Write(p[:n])
+	if !w.skipsMD5 {
+		w.sum.Write(p[:n])
+	}
 	w.size += int64(n)
 	if w.buffering = w.buffering && w.size <= maxLogged; w.buffering {
 		w.body = append(w.body, p[:n]...)
@@ -222,7 +235,29 @@ func (w *Writer) Write(p []byte) (int, error) {
 func (w *Writer) Size() int64 { return w.size }
 
 // ETag returns the hexadecimal MD5 of the bytes written.
-func (w *Writer) ETag() string { return hex.EncodeToString(w.sum.Sum(nil)) }
+func (w *Writer) ETag() string {
+	if w.skipsMD5 {
+		assert.That(w.etag != "", "a body has the sender's ETag only after its CRC32C has matched")
+		return w.etag
+	}
+	return hex.EncodeToString(w.sum.Sum(nil))
+}
+
+// SkipMD5 leaves the MD5 to the sender of the body. Call it before the first Write, and AcceptETag after the last.
+func (w *Writer) SkipMD5() { w.skipsMD5 = true }
+
+// AcceptETag takes the MD5 and CRC32C that the sender has computed over the same bytes. It returns an error of kind
+// swift.Corrupt if the bytes written have another CRC32C.
+func (w *Writer) AcceptETag(etag string, crc uint32) error {
+	if w.blocks != nil {
+		w.crc = w.blocks.upTo(w.size)
+	}
+	if w.crc != crc {
+		return swift.E("diskfile.AcceptETag", w.obj.Dir, swift.Corrupt, fmt.Errorf("the body was corrupted in transit: it has CRC32C %08x, not %08x", w.crc, crc))
+	}
+	w.etag = etag
+	return nil
+}
 
 // Close discards an uncommitted file. After a commit, it waits until the obsolete files are
 // removed.
