@@ -40,9 +40,12 @@ func (b *batch) hash(n int) {
 		return
 	}
 	b.load()
-	if b.n <= 8 {
+	switch {
+	case b.n == 2:
+		blocks2(&b.state[0], b.base[0], b.base[1], n)
+	case b.n <= 8:
 		blocks8(&b.state[0], (*[8]*byte)(b.base[:8]), n)
-	} else {
+	default:
 		blocks16(&b.state, &b.base, n)
 	}
 	b.store(n)

@@ -37,6 +37,11 @@ func blocks8(state *group, base *[8]*byte, size int) {
 	}
 }
 
+// blocks2 does the same for the first 2 lanes.
+func blocks2(state *group, first, second *byte, size int) {
+	blocks2Scalar(state, first, second, size, &constants)
+}
+
 // blocks16 does the same for 16 lanes.
 func blocks16(state *[2]group, base *[16]*byte, size int) {
 	if useAVX512 {
@@ -45,6 +50,9 @@ func blocks16(state *[2]group, base *[16]*byte, size int) {
 		blocks16AVX2(state, base, size, &constants)
 	}
 }
+
+//go:noescape
+func blocks2Scalar(state *group, first, second *byte, size int, k *[64]uint32)
 
 //go:noescape
 func blocks8AVX2(state *group, base *[8]*byte, size int, k *[64]uint32)

@@ -240,3 +240,62 @@ TEXT ·blocks8AVX512(SB), 0, $512-32
 TEXT ·blocks16AVX512(SB), 0, $1024-32
 	NO_LOCAL_POINTERS
 	BLOCKS16(F512, G512, H512, I512, ROTATE512)
+
+// MD5 of two streams in general registers. A step waits for the previous one, which leaves the processor
+// enough idle units for a second stream, and on some processors a vector instruction takes twice as long.
+//
+// Registers: AX, BX, CX, DX the state of the stream at SI; R8-R11 that of the stream at DI; R12 a
+// temporary, R13 the constants, R15 the end of the first stream.
+
+// The four functions. I2 adds the 1 that its constants lack.
+#define F2(a, b, c, d) MOVL c, R12; XORL d, R12; ANDL b, R12; XORL d, R12; ADDL R12, a
+#define G2(a, b, c, d) MOVL d, R12; NOTL R12; ANDL c, R12; ADDL R12, a; MOVL d, R12; ANDL b, R12; ADDL R12, a
+#define H2(a, b, c, d) MOVL c, R12; XORL d, R12; XORL b, R12; ADDL R12, a
+#define I2(a, b, c, d) INCL a; MOVL d, R12; NOTL R12; ORL b, R12; XORL c, R12; ADDL R12, a
+
+// STEP2 is step i of the stream at p, with word w and rotation s.
+#define STEP2(f, rot, a, b, c, d, p, i, w, s) \
+	ADDL (4*(i))(R13), a; \
+	ADDL (4*w)(p), a; \
+	f(a, b, c, d); \
+	rot  $s, a; \
+	ADDL b, a
+
+// STEPS2 is four steps of both streams, from step i.
+#define STEPS2(f, rot, w0, w1, w2, w3, i, s0, s1, s2, s3) \
+	STEP2(f, rot, AX, BX, CX, DX, SI, i, w0, s0); \
+	STEP2(f, rot, R8, R9, R10, R11, DI, i, w0, s0); \
+	STEP2(f, rot, DX, AX, BX, CX, SI, i+1, w1, s1); \
+	STEP2(f, rot, R11, R8, R9, R10, DI, i+1, w1, s1); \
+	STEP2(f, rot, CX, DX, AX, BX, SI, i+2, w2, s2); \
+	STEP2(f, rot, R10, R11, R8, R9, DI, i+2, w2, s2); \
+	STEP2(f, rot, BX, CX, DX, AX, SI, i+3, w3, s3); \
+	STEP2(f, rot, R9, R10, R11, R8, DI, i+3, w3, s3)
+
+// EACH applies op to the place in the group at R12, and the register, of each word of the state.
+#define EACH(op) op(0, AX); op(32, BX); op(64, CX); op(96, DX); op(4, R8); op(36, R9); op(68, R10); op(100, R11)
+#define LOAD2(o, r) MOVL o(R12), r
+#define ADD2(o, r) ADDL o(R12), r; MOVL r, o(R12)
+
+// func blocks2Scalar(state *group, first, second *byte, size int, k *[64]uint32)
+TEXT ·blocks2Scalar(SB), NOSPLIT, $0-40
+	MOVQ state+0(FP), R12
+	MOVQ first+8(FP), SI
+	MOVQ second+16(FP), DI
+	MOVQ size+24(FP), R15
+	MOVQ k+32(FP), R13
+	ADDQ SI, R15
+	EACH(LOAD2)
+	JMP  check
+
+block:
+	ROUNDS(STEPS2, F2, G2, H2, I2, ROLL)
+	MOVQ state+0(FP), R12
+	EACH(ADD2)
+	ADDQ $64, SI
+	ADDQ $64, DI
+
+check:
+	CMPQ SI, R15
+	JB   block
+	RET

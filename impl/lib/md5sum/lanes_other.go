@@ -7,6 +7,8 @@ package md5sum
 // runs must not depend on the processor.
 const available = false
 
+func blocks2(*group, *byte, *byte, int) { panic("md5sum: no vector code") }
+
 func blocks8(*group, *[8]*byte, int) { panic("md5sum: no vector code") }
 
 func blocks16(*[2]group, *[16]*byte, int) { panic("md5sum: no vector code") }

@@ -14,11 +14,11 @@
 // than its own data takes. A second leader starts only if a full batch is waiting.
 //
 // Costs, where crypto/md5 is 1: with AVX2 (Zen 3, Rocket Lake) up to 8 lanes 1.4 to 1.6, 16
-// lanes 1.7 to 2.3; with AVX-512VL (Rocket Lake) 0.9 to 1 and 1.3 to 1.6. So two streams take
-// three quarters (AVX2) or half (AVX-512VL) of the CPU time that they would separately, and 16
-// a seventh or a tenth. With AVX2, on a machine with idle cores, the latency of each stream is
-// higher. A Write that no other joins is hashed by crypto/md5 and costs one extra pass through
-// the scheduler. Processors without AVX2 use only crypto/md5.
+// lanes 1.7 to 2.3; with AVX-512VL (Rocket Lake) 0.9 to 1 and 1.3 to 1.6, but 2 for 8 lanes
+// on Zen 5. Two streams are interleaved in general registers instead, for 1.1 there. So they take
+// about half of the CPU time that they would separately, and 16 a seventh or a tenth. On a machine
+// with idle cores, the latency of each stream can be higher. A Write that no other joins is hashed
+// by crypto/md5 and costs one extra pass through the scheduler. Processors without AVX2 use only crypto/md5.
 //
 // There is one queue per process. It affects only which goroutine computes a result, and
 // blocks only on mutexes, so goroutines of separate synctest bubbles may share it, and no
