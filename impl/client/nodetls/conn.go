@@ -31,7 +31,8 @@ func (n secureNet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: tls.Client(raw, n.id.client), id: n.id}, nil
+	below := &batcher{Conn: raw}
+	return &conn{Conn: tls.Client(below, n.id.client), below: below, id: n.id}, nil
 }
 
 func (n secureNet) Listen(addr string) (net.Listener, error) {
@@ -47,7 +48,7 @@ func (n secureNet) Probe(c net.Conn) (quiet func() bool) {
 	if !ok {
 		return nil
 	} else if secure, ok := c.(*conn); ok {
-		return p.Probe(secure.NetConn())
+		return p.Probe(secure.below.Conn)
 	}
 	isQuiet := p.Probe(c)
 	return func() bool { return n.id.isMember() && isQuiet() } // a node that is locked out must not use its own servers either
@@ -56,7 +57,9 @@ func (n secureNet) Probe(c net.Conn) (quiet func() bool) {
 // conn is a TLS connection that ends when its peer is no longer a member.
 type conn struct {
 	*tls.Conn
-	id *Identity
+	below   *batcher
+	writing sync.Mutex
+	id      *Identity
 	// peer is the fingerprint of the other end's key. It is nil until the handshake is complete.
 	peer atomic.Pointer[string]
 }
@@ -87,11 +90,29 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *conn) Write(p []byte) (int, error) {
+func (c *conn) Write(p []byte) (int, error) { return c.WriteFramed(nil, p, nil) }
+
+// WriteFramed writes three pieces with few system calls, and returns their total length.
+func (c *conn) WriteFramed(head, p, tail []byte) (n int, err error) {
 	if err := c.checkPeer(); err != nil {
 		return 0, err
 	}
-	return c.Conn.Write(p)
+	if len(tail) == 0 { // the last record sends the held ones
+		last := (len(p) - 1) / maxRecord * maxRecord
+		p, tail = p[:last], p[last:]
+	}
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	defer c.below.more.Store(false)
+	for _, piece := range [...][]byte{head, p, tail} {
+		if len(piece) > 0 && err == nil {
+			c.below.more.Store(n+len(piece) < len(head)+len(p)+len(tail))
+			var m int
+			m, err = c.Conn.Write(piece)
+			n += m
+		}
+	}
+	return n, err
 }
 
 // SetWriteDeadline also covers the reads of a handshake that the next write makes.
@@ -158,7 +179,8 @@ func (c *serverConn) open() {
 	}
 	switch id := c.listener.id; {
 	case first.byte[0] == handshakeRecord:
-		secure := &conn{Conn: tls.Server(first, id.server), id: id}
+		below := &batcher{Conn: first}
+		secure := &conn{Conn: tls.Server(below, id.server), below: below, id: id}
 		c.stream, c.err = secure, secure.checkPeer()
 	case c.listener.alsoPlain:
 		c.stream = first

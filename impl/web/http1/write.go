@@ -84,6 +84,11 @@ type ChunkWriter struct {
 	vector net.Buffers
 }
 
+// framedWriter is a connection that net.Buffers cannot write to in one call, such as one with TLS.
+type framedWriter interface {
+	WriteFramed(head, p, tail []byte) (int, error)
+}
+
 // NewChunkWriter returns a ChunkWriter on w. If w is a connection, each chunk is sent in one
 // call.
 func NewChunkWriter(w io.Writer) *ChunkWriter { return &ChunkWriter{w: w} }
@@ -95,10 +100,18 @@ func (c *ChunkWriter) Write(p []byte) (int, error) {
 	}
 	head := AppendChunkSize(c.size[:0], len(p))
 	c.pieces = [3][]byte{head, p, []byte(crlf)}
+	n, err := c.writePieces()
+	c.pieces[1] = nil
+	return min(max(n-len(head), 0), len(p)), err
+}
+
+func (c *ChunkWriter) writePieces() (int, error) {
+	if w, ok := c.w.(framedWriter); ok {
+		return w.WriteFramed(c.pieces[0], c.pieces[1], c.pieces[2])
+	}
 	c.vector = c.pieces[:]
 	n, err := c.vector.WriteTo(c.w)
-	c.pieces[1] = nil
-	return min(max(int(n)-len(head), 0), len(p)), err
+	return int(n), err
 }
 
 // Close writes the end of the body.
