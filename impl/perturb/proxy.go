@@ -13,6 +13,7 @@ var (
 	PhaseAsksAll        = point("phase-asks-all", "proxy: a request to a majority of the nodes goes to the others at once too")
 	PutHashedByNodes    = point("put-hashed-by-nodes", "proxy: the object servers compute the MD5 of a large body, as for a small one")
 	PutHashedByProxy    = point("put-hashed-by-proxy", "proxy: it computes the MD5 of a small streamed body, as for a large one")
+	PutReadsJoined      = point("put-reads-joined", "proxy: several reads of a small body fill one chunk, as for a large one")
 	PutShortRead        = point("put-short-read", "proxy: a read of the client's body returns one byte")
 	PutStreamed         = point("put-streamed", "proxy: a small body waits for 100 Continue like a large one")
 	ResponseUnbuffered  = point("response-unbuffered", "HTTP server: each piece of a short response is sent at once")

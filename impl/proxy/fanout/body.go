@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"apus/impl/assert"
+	"apus/impl/host"
 	"apus/impl/swift"
 )
 
@@ -50,4 +52,32 @@ func clientError(err error) error {
 		return err
 	}
 	return swift.E("fanout.Put", "", swift.ClientGone, err)
+}
+
+// Each chunk costs every node a system call and a wake-up of two goroutines, and a read from a client with TLS
+// returns at most 16 KiB. A large upload therefore joins several reads in one chunk.
+const (
+	largeChunk = 256 << 10
+	largeQueue = 4 // chunks per node, to bound the memory of an upload
+	// joinReadsFor is short, so that the nodes wait hardly longer for a slow client than the proxy does.
+	joinReadsFor = 10 * time.Millisecond
+)
+
+// queueFor returns backend.Request.Queue for a replicated body of this length.
+func queueFor(length int64) int {
+	if length >= largeUpload {
+		return largeQueue
+	}
+	return 0
+}
+
+// readJoined fills p with reads of at most size bytes. It reads once, and again while less than patience has passed.
+func readJoined(in io.Reader, p []byte, size int, patience time.Duration) (n int, err error) {
+	sw := host.StartStopwatch()
+	for {
+		m, err := in.Read(p[n:min(n+size, len(p))])
+		if n += m; err != nil || n == len(p) || sw.Elapsed() >= patience {
+			return n, err
+		}
+	}
 }

@@ -45,7 +45,7 @@ func (e *replicaEncoder) Quorum() int { return e.needed }
 func (e *replicaEncoder) Request(h http.Header) backend.Request {
 	e.mime.SetHeaders(h, e.r.Length)
 	e.sums.announce(h)
-	return backend.Request{Header: h, ContentLength: -1}
+	return backend.Request{Header: h, ContentLength: -1, Queue: queueFor(e.r.Length)}
 }
 
 func (e *replicaEncoder) Send(nodes *Uploads) (a Result, done bool, err error) {

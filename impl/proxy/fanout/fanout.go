@@ -127,6 +127,7 @@ type Fanout struct {
 	writeBacks  singleflight.Group
 	events      *event.Sink
 	chunks      *backend.Chunks
+	largeChunks *backend.Chunks
 	baseCtx     context.Context // canceled by Close
 	cancel      context.CancelFunc
 	background  sync.WaitGroup
@@ -140,6 +141,7 @@ func New(client *backend.Client, cfg Config, ev *event.Sink) *Fanout {
 		limiter: newLimiter(cfg.SuppressionLimit, cfg.SuppressionInterval, ev),
 		chunks:  backend.NewChunks(cfg.ClientChunkSize),
 	}
+	f.largeChunks = backend.NewChunks(max(cfg.ClientChunkSize, largeChunk))
 	f.timings.expiry, f.locator.machine = cfg.TimingExpiry, cfg.Machine
 	f.baseCtx, f.cancel = context.WithCancel(context.Background())
 	return f

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"time"
 
 	"apus/impl/client/backend"
 	"apus/impl/perturb"
@@ -129,7 +130,7 @@ type putter struct {
 
 // begin starts the upload to the next node. It returns nil if there is none.
 func (p *putter) begin(h http.Header) *Upload {
-	req := backend.Request{Header: h, ContentLength: p.r.Length}
+	req := backend.Request{Header: h, ContentLength: p.r.Length, Queue: queueFor(p.r.Length)}
 	if p.body != nil {
 		req.Body = bytes.NewReader(p.body)
 	}
@@ -228,9 +229,13 @@ func (p *putter) transfer() (a Result, refused bool, err error) {
 
 // feed reads one chunk, adds it to sums and sends it to all nodes.
 func (u *Uploads) feed(in io.Reader, sums *checksums) error {
-	c := u.f.chunks.Get()
+	pool, patience := u.f.chunks, time.Duration(0)
+	if u.length >= largeUpload || perturb.PutReadsJoined.Taken() {
+		pool, patience = u.f.largeChunks, joinReadsFor
+	}
+	c := pool.Get()
 	defer c.Release()
-	n, err := in.Read(perturb.Choose(perturb.PutShortRead, c.Space(), c.Space()[:1]))
+	n, err := readJoined(in, c.Space(), perturb.Choose(perturb.PutShortRead, u.f.cfg.ClientChunkSize, 1), patience)
 	if c.SetLen(n); n > 0 {
 		u.fed += int64(n)
 		sums.add(c.Bytes())

@@ -243,6 +243,17 @@ func TestPutToleratesSlowClient(t *testing.T) {
 	})
 }
 
+func TestOnlyPromptReadsAreJoined(t *testing.T) {
+	for pause, want := range map[time.Duration]string{0: "abcd", joinReadsFor / 2: "ab", time.Second: "a"} {
+		synctest.Test(t, func(t *testing.T) {
+			p := make([]byte, 4)
+			n, err := readJoined(&slowReader{strings.Split("abcde", ""), pause, io.EOF}, p, 2, joinReadsFor)
+			require.NoError(t, err)
+			require.Equal(t, want, string(p[:n]))
+		})
+	}
+}
+
 func TestPutCancelled(t *testing.T) {
 	run(t, func(t *testing.T, w *cluster) {
 		ctx, cancel := context.WithCancel(t.Context())
