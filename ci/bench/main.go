@@ -56,7 +56,7 @@ func benchmarks() []entry {
 		{name: "beside", summary: "start-up, idle use, disk space and rates of one process, beside --other", run: beside.Benchmark},
 		{name: "failover", summary: "failed requests and latencies while nodes restart or hang", needs: "memcached", run: failover.Benchmark},
 		{name: "limit", summary: "apus against nginx and the bare disk", needs: "memcached nginx-light", run: limit.Benchmark},
-		{name: "scale", summary: "CPU time per object and memory as a device fills; takes 17 GiB of disk", needs: "memcached", run: scale.Benchmark},
+		{name: "scale", summary: "requests and passes on a device whose inodes do not fit into memory; takes 15 GiB of disk", needs: root + " xfsprogs", run: scale.Benchmark},
 		{name: "container", summary: "container and account servers with a million rows", run: container.Benchmark},
 		{name: "sharding", summary: "sharding ten million rows under load, and cleaving against Python Swift", needs: python, run: sharding.Benchmark},
 		{name: "object", summary: "the object server against Python Swift's", needs: python, run: object.Benchmark},

@@ -35,6 +35,7 @@ func TestInvalidFlags(t *testing.T) {
 		"managed --rows get-2k":                  "matches none",
 		"managed --other-modes ssl":              "choose from plain",
 		"peer --rows get-2k":                     "choose from put-4k",
+		"scale --large 200000":                   "twice --small",
 		"sharding --rows 20001":                  "multiples of 1000",
 		"limit --cases get-2k":                   "choose from get-4k",
 		"limit --contenders apache":              "choose from one-swift",

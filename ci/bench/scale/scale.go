@@ -1,262 +1,237 @@
-// Package scale measures whether the CPU time per object grows with the number of objects on a
-// device, and how much memory a node and a proxy need. It prints Markdown tables. A missed
-// target is reported but is not an error.
+// Package scale measures what a small object costs on a device whose inodes fit into memory, and on one whose
+// inodes do not. It needs root.
 //
-//	make bench-scale ARGS="--small 2000 --large 20000 --readers 0"
+//	make bench-scale ARGS="--small 2000 --large 20000 --memory 128 --sample 500"
 //
-// The cluster has a proxy and two nodes, which run separately. Each node has one device with
-// a replica of every object, so that the replicator has a peer to compare with. The objects
-// have 64 bytes and share one container. At both counts the benchmark measures:
+// The cluster is a managed one with its defaults, one machine and one XFS device. The servers and daemons run in a
+// cgroup with a memory limit. At both object counts the benchmark measures:
 //
-//   - the last PUTs before the count is reached;
-//   - GETs of random objects;
-//   - a replicator pass that has to hash the new objects, and then one that finds nothing new;
-//   - an auditor pass without rate limits.
+//   - a replicator pass with valid suffix hashes, which has no peer to compare them with;
+//   - the replicator on a sample of the partitions, whose hashes.pkl has been removed;
+//   - the auditor, without rate limits, on another sample;
+//   - S3 GETs of random objects, and S3 PUTs of new ones.
 //
-// CPU time is that of all processes of the cluster. The passes run on the first node, each in a
-// new process, whose startup is included. The node's memory is the sum of the peaks of its
-// servers, its replicator and its auditor: an upper bound for one process that runs them all.
+// Each pass is a new process, whose startup is included. A new replicator also counts the objects, for which it lists
+// their directories even if the hashes are valid.
 //
-// Finally, 1,000 clients read an object of 1 GiB slowly while the proxy's memory is monitored.
+// The cgroup alone would hide most cache misses, because Linux does not charge it for XFS's buffers, which hold the
+// inodes as they are on disk. The benchmark therefore also limits the bytes that the device has read since it was
+// mounted: see warmUp. That limit applies only between measurements, which is why they use samples. The pass with
+// valid hashes is complete and exceeds it, so its reads are a lower bound.
 package scale
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
-	"math"
+	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
-	"syscall"
+	"strconv"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"apus/ci/bench/load"
-	"apus/ci/interop/peer"
-	"apus/impl/tools/layout"
 )
-
-type options struct {
-	dir                   string
-	small, large, readers int
-}
 
 const (
-	nodes      = 2
-	partPower  = 6
-	clients    = 32
-	objectSize = 64
-	getLength  = 5 * time.Second
-
-	maxGrowth      = 1.2 // of the CPU time per object, from the small to the large count
-	maxNodeMemory  = 200 << 20
-	maxProxyMemory = 300 << 20
+	clients      = 32
+	objectSize   = 1 << 10
+	bucket       = "bench"
+	roundTimeout = 10 * time.Minute
+	startTimeout = 2 * time.Minute // also for stopping
 )
+
+// bench is one run.
+type bench struct {
+	*load.Run
+	small, large, sample, memoryMiB int
+
+	disk   *disk
+	cgroup *cgroup
+	node   *node
+	store  *store
+	// The tables of the results.
+	costs, sizes *load.Table
+}
 
 // Benchmark declares the flags of the benchmark and returns it.
 func Benchmark(r *load.Run) func(context.Context) error {
 	b := &bench{Run: r}
 	r.BinaryFlag()
-	r.IntFlag(&b.small, "small", 10_000, 1000, "number of objects on a device at the first measurement")
-	r.IntFlag(&b.large, "large", 500_000, 2000, "number of objects on a device at the second measurement; a million take 28 GiB")
-	r.IntFlag(&b.readers, "readers", 1000, 0, "clients that read 1 GiB slowly while the proxy's memory is monitored; 0 skips this")
+	r.IntFlag(&b.small, "small", 200_000, 1000, "number of objects at the first measurement")
+	r.IntFlag(&b.large, "large", 2_000_000, 2000, "number of objects at the second measurement; a million take 5 GiB")
+	r.IntFlag(&b.memoryMiB, "memory", 2048, 128, "memory limit of the node in MiB, including the kernel's caches")
+	r.IntFlag(&b.sample, "sample", 4000, 100, "number of objects in each measurement")
 	r.Require(func() error { return load.Unless(b.large >= 2*b.small, "--large must be at least twice --small") })
+	r.Require(func() error {
+		return load.Unless(b.small >= 4*b.sample, "--small must be at least four times --sample")
+	})
+	r.Require(func() error { return load.Unless(os.Getuid() == 0, "mounting a file system needs root") })
+	r.Require(enterMountNamespace)
 	return b.run
 }
 
-// checkSpace returns an error if the file system has too few free inodes or bytes.
-func (o options) checkSpace(fs syscall.Statfs_t) error {
-	// An object takes a directory, a file and, on ext4, a block of extended attributes.
-	objects, suffixes := uint64(o.large), uint64(min(o.large, 4096<<partPower))
-	inodes := nodes * (2*objects + suffixes)
-	size := nodes * ((3*objects+suffixes)*4096 + 512*objects)
-	if o.readers > 0 {
-		size += nodes << 30
-	}
-	if fs.Files > 0 && fs.Ffree < inodes { // Files is 0 where inodes are unlimited
-		return fmt.Errorf("%d objects need %d inodes, but %s has %d free; lower --large or choose another --dir", o.large, inodes, o.dir, fs.Ffree)
-	}
-	if free := fs.Bavail * uint64(fs.Bsize); free < size {
-		return fmt.Errorf("%d objects need %d MiB, but %s has %d MiB free; lower --large or choose another --dir", o.large, size>>20, o.dir, free>>20)
-	}
-	return nil
-}
-
-// bench is one run.
-type bench struct {
-	*load.Run
-	options
-	cluster  load.Cluster
-	nodePIDs []int // the first node's manager and worker
-	stored   int
-}
-
-// result holds the measurements at one object count.
-type result struct {
-	cpu    [5]time.Duration // PUT, GET, two replicator passes and an auditor pass, per object
-	memory [3]int64         // peaks of the servers, the replicator and the auditor
-}
-
 func (b *bench) run(ctx context.Context) (err error) {
-	var fs syscall.Statfs_t
-	b.dir = filepath.Dir(b.Dir)
-	if err := syscall.Statfs(b.dir, &fs); err != nil {
+	b.costs = load.NewTable("per object | objects | per second | CPU µs | device reads | KiB read | KiB written | peak RSS, MiB")
+	b.sizes = load.NewTable("objects | disk KiB per object | cgroup, MiB | its slab, MiB | read since the mount, MiB")
+	defer func() { fmt.Print(b.costs, b.sizes) }()
+	if b.disk, err = newDisk(b.Run, int64(b.large)*6<<10+3<<30); err != nil {
 		return err
 	}
-	if err := b.checkSpace(fs); err != nil {
+	if b.cgroup, err = newCgroup(b.Run, int64(b.memoryMiB)<<20); err != nil {
 		return err
 	}
-	plan := b.Plan("cluster", peer.Apus, nodes, nodes)
-	plan.OneProcess, plan.Tune = false, func(l *layout.Cluster) { l.PartPower = partPower }
-	if b.cluster, err = b.Up(ctx, plan); err != nil {
+	if b.node, err = newNode(ctx, b.Run, b.disk, b.cgroup); err != nil {
 		return err
 	}
-	var others []int
-	for node := nodes - 1; node >= 0; node-- { // restart each node as "apus node", the first one last
-		b.cluster.End(node, false)
-		others = b.cluster.PIDs()
-		if err := b.cluster.Begin(ctx, node, peer.Apus); err != nil {
+	if b.store, err = newStore(b.node); err != nil {
+		return err
+	}
+	empty := b.disk.used()
+	for _, count := range []int{b.small, b.large} {
+		if err := b.store.fill(ctx, b.Run, count); err != nil {
+			return err
+		}
+		perObject := float64(b.disk.used()-empty) / float64(count) / 1024
+		if err := b.warmUp(ctx); err != nil {
+			return err
+		}
+		total, slab := b.cgroup.usage()
+		b.sizes.Add(count, perObject, total>>20, slab>>20, b.disk.readSinceMount()>>20)
+		if err := b.measureAll(ctx, count); err != nil {
+			return err
+		}
+		if err := b.node.stop(ctx); err != nil {
 			return err
 		}
 	}
-	b.cluster.Retain, b.cluster.Flush = math.MaxInt64, b.Sync
-	if err := b.cluster.Prepare(ctx, []load.Row{{Op: load.Put, Size: objectSize}}); err != nil {
-		return err
-	}
-	pids := b.cluster.PIDs() // in start order, each process after its children
-	b.nodePIDs = pids[slices.Index(pids, others[len(others)-1])+1:]
-	small, err := b.measure(ctx, b.small)
-	if err != nil {
-		return err
-	}
-	large, err := b.measure(ctx, b.large)
-	if err != nil {
-		return err
-	}
-	b.print(small, large)
-	if b.readers == 0 {
-		return nil
-	}
-	peak, err := b.cluster.SlowReaders(ctx, b.readers, b.cluster.Proxies[0])
-	if err == nil {
-		fmt.Printf("Peak memory of the proxy with %d slow readers: %d MiB; target under %d MiB: %s.\n",
-			b.readers, peak>>20, maxProxyMemory>>20, load.Verdict(peak < maxProxyMemory))
-	}
-	return err
+	b.Logf("wrote %d MiB in all", b.disk.stats().written>>20)
+	return nil
 }
 
-// fill stores objects until there are count, and returns the CPU time per PUT.
-func (b *bench) fill(ctx context.Context, count int) (time.Duration, error) {
-	row := load.Row{Op: load.Put, Size: objectSize, Clients: clients, MaxOps: count - b.stored - clients}
-	s, err := b.cluster.Measure(ctx, row, math.MaxInt64)
-	if err == nil {
-		b.stored = count
-		b.Logf("%d objects, %.0f PUTs/s", count, s.PerSec)
+// warmUp empties the caches by remounting the device, and starts the node. It then reads each object once, but stops when
+// the device has delivered 7/8 of the memory limit. The rest is for the processes and for the next measurement.
+func (b *bench) warmUp(ctx context.Context) error {
+	if err := b.node.stop(ctx); err != nil {
+		return err
 	}
-	return s.CPU, err
-}
-
-func (b *bench) measure(ctx context.Context, count int) (r result, err error) {
-	// The last step is the measured one. It is long enough to include periodic work.
-	step := max(b.small/2, count/10)
-	for left := (count-b.stored)/step - 1; left >= 0; left-- {
-		if r.cpu[0], err = b.fill(ctx, count-left*step); err != nil {
-			return r, err
-		}
+	if err := b.disk.remount(); err != nil {
+		return err
 	}
-	get, err := b.cluster.Measure(ctx, load.Row{Op: load.GetAny, Size: objectSize, Clients: clients}, getLength)
-	if err != nil {
-		return r, err
+	if err := b.node.start(ctx); err != nil {
+		return err
 	}
-	r.cpu[1] = get.CPU
-	for i, daemon := range []string{"object-replicator", "object-replicator", "object-auditor"} {
-		cpu, memory, err := b.pass(ctx, daemon)
+	var next atomic.Int64
+	order := rand.Perm(b.store.count) // neighbors share blocks of inodes
+	row := load.Row{Op: load.Get, Clients: clients, MaxOps: b.sample / 4}
+	for int(next.Load()) < len(order) && b.disk.readSinceMount() < b.cgroup.limit/8*7 {
+		_, err := b.node.MeasureRequests(ctx, row, roundTimeout, func(int) load.Request { return get(order[int(next.Add(1))%len(order)]) })
 		if err != nil {
-			return r, fmt.Errorf("%s: %w", daemon, err)
+			return err
 		}
-		r.cpu[2+i], r.memory[1+i/2] = cpu/time.Duration(count), max(r.memory[1+i/2], memory)
-	}
-	r.memory[0], err = load.PeakMemory(b.nodePIDs...)
-	return r, err
-}
-
-const daemonSections = `
-[object-replicator]
-[object-auditor]
-log_time = 86400
-files_per_second = 1000000000
-bytes_per_second = 1000000000000
-zero_byte_files_per_second = 0
-`
-
-// pass runs one pass of a daemon on the first node. It returns the CPU time of the daemon and
-// the cluster, and the daemon's peak memory.
-func (b *bench) pass(ctx context.Context, daemon string) (cpu time.Duration, memory int64, err error) {
-	l, conf := b.cluster.Layout, filepath.Join(b.cluster.Dir, "daemons.conf")
-	if err := os.WriteFile(conf, []byte(l.ServerConf(l.Nodes[0], "object")+daemonSections), 0o600); err != nil {
-		return 0, 0, err
-	}
-	var log bytes.Buffer
-	cmd, before := exec.CommandContext(ctx, b.cluster.Programs.Path("apus"), daemon, conf, "--once"), b.cluster.CPU()
-	cmd.Stdout, cmd.Stderr = &log, &log
-	if err := cmd.Start(); err != nil {
-		return 0, 0, err
-	}
-	exited := make(chan error, 1)
-	go func() { exited <- cmd.Wait() }()
-	for { // The peak in the exit status would include the memory of this process.
-		select {
-		case <-time.After(5 * time.Millisecond):
-			peak, _ := load.PeakMemory(cmd.Process.Pid) // 0 once it has exited
-			memory = max(memory, peak)
-		case err := <-exited:
-			if err == nil {
-				err = b.checkPass(daemon)
-			}
-			if err != nil {
-				return 0, 0, fmt.Errorf("%w\n%s", err, &log)
-			}
-			return b.cluster.CPU() - before + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), memory, nil
+		if err := os.Truncate(b.node.log, 0); err != nil { // its pages are charged to the cgroup
+			return err
 		}
 	}
+	b.Logf("warmed up with %d GETs", next.Load())
+	return nil
 }
 
-// checkPass checks in the recon cache that the daemon's last pass did its work without errors.
-func (b *bench) checkPass(daemon string) error {
-	text, err := os.ReadFile(filepath.Join(b.cluster.Layout.Nodes[0].ConfDir, "recon", "object.recon"))
-	if err != nil {
-		return err
-	}
-	var stats struct {
-		Audit       struct{ Passes int }             `json:"object_auditor_stats_ALL"`
-		Replication struct{ Hashmatch, Failure int } `json:"replication_stats"`
-	}
-	if err := json.Unmarshal(text, &stats); err != nil {
-		return err
-	}
-	if daemon == "object-auditor" && stats.Audit.Passes != b.stored {
-		return fmt.Errorf("%d of %d objects passed the audit: %s", stats.Audit.Passes, b.stored, text)
-	}
-	if r := stats.Replication; r.Hashmatch != 1<<partPower || r.Failure > 0 {
-		return fmt.Errorf("the %d partitions were not all in sync: %s", 1<<partPower, text)
+func get(i int) load.Request {
+	return load.Request{Method: "GET", Path: "/" + bucket + "/" + objectName(i), Status: 200, Body: objectBody(i)}
+}
+
+// work is what a measurement has done.
+type work struct {
+	objects int
+	cpu     time.Duration
+	memory  int64 // peak resident set size
+}
+
+func (b *bench) measureAll(ctx context.Context, count int) error {
+	for _, m := range []struct {
+		name string
+		do   func() (work, error)
+	}{
+		{"GET", func() (work, error) {
+			return b.requests(ctx, func() load.Request { return get(rand.IntN(b.store.count)) })
+		}},
+		{"replicator, no hashes", func() (work, error) { return b.rehash(ctx) }},
+		{"auditor", func() (work, error) { return b.audit(ctx) }},
+		{"replicator, valid hashes", func() (work, error) { return b.node.pass(ctx, b.store.count, hashed("0.00"), "object-replicator") }},
+		{"PUT", func() (work, error) { return b.put(ctx) }},
+	} {
+		if b.disk.readSinceMount() > b.cgroup.limit {
+			if err := b.warmUp(ctx); err != nil {
+				return err
+			}
+		}
+		before, begun := b.disk.stats(), time.Now()
+		w, err := m.do()
+		took := time.Since(begun)
+		if err == nil {
+			err = b.store.host.FS.SyncAll(b.disk.dir)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", m.name, err)
+		}
+		after, n := b.disk.stats(), float64(w.objects)
+		b.costs.Add(m.name, count, n/took.Seconds(), w.cpu.Seconds()*1e6/n, float64(after.reads-before.reads)/n,
+			float64(after.read-before.read)/1024/n, float64(after.written-before.written)/1024/n, w.memory>>20)
 	}
 	return nil
 }
 
-func (b *bench) print(small, large result) {
-	counts := fmt.Sprintf("%d objects | %d objects", b.small, b.large)
-	cpu, memory := load.NewTable("CPU µs per object | "+counts+" | ratio | target | result"), load.NewTable("peak memory, MiB | "+counts+" | target | result")
-	for i, name := range []string{"PUT", "GET", "replicator pass after the PUTs", "replicator pass in sync", "auditor pass"} {
-		growth := load.Ratio(large.cpu[i], small.cpu[i])
-		cpu.Add(name, small.cpu[i].Seconds()*1e6, large.cpu[i].Seconds()*1e6, growth, fmt.Sprint("at most ", maxGrowth), load.Verdict(growth <= maxGrowth))
+func (b *bench) requests(ctx context.Context, next func() load.Request) (work, error) {
+	before, row := b.node.process.CPU(), load.Row{Clients: clients, MaxOps: b.sample}
+	s, err := b.node.MeasureRequests(ctx, row, roundTimeout, func(int) load.Request { return next() })
+	if err != nil {
+		return work{}, err
 	}
-	var sum [2]int64
-	for i, name := range []string{"servers", "replicator", "auditor"} {
-		memory.Add(name, small.memory[i]>>20, large.memory[i]>>20)
-		sum[0], sum[1] = sum[0]+small.memory[i], sum[1]+large.memory[i]
+	peak, err := load.PeakMemory(b.node.process.PIDs()...)
+	return work{s.Ops + clients, b.node.process.CPU() - before, peak}, err // Ops lacks each client's first request
+}
+
+func (b *bench) put(ctx context.Context) (work, error) {
+	var puts atomic.Int64
+	defer func() { b.store.extend(b.store.count + int(puts.Load())) }()
+	return b.requests(ctx, func() load.Request {
+		q := get(b.store.count + int(puts.Add(1)) - 1)
+		q.Method = "PUT"
+		return q
+	})
+}
+
+// partitions returns partitions from first onwards that together hold a sample, and the number of their objects.
+func (b *bench) partitions(first int) (names []string, objects int) {
+	for p := first; objects < b.sample; p++ {
+		if n := b.store.perPartition[p]; n > 0 {
+			names, objects = append(names, strconv.Itoa(p)), objects+n
+		}
 	}
-	memory.Add("node: the sum", sum[0]>>20, sum[1]>>20, fmt.Sprint("under ", maxNodeMemory>>20), load.Verdict(max(sum[0], sum[1]) < maxNodeMemory))
-	fmt.Printf("%s%s", cpu, memory)
+	return names, objects
+}
+
+// hashed returns a pattern for the log of a replicator that has hashed this percentage of the suffixes.
+func hashed(percent string) string { return ` 0 failures\n.* - ` + percent + `% hashed` }
+
+func (b *bench) rehash(ctx context.Context) (work, error) {
+	names, objects := b.partitions(0)
+	for _, name := range names {
+		if err := os.Remove(filepath.Join(b.disk.dir, "objects", name, "hashes.pkl")); err != nil {
+			return work{}, err
+		}
+	}
+	return b.node.pass(ctx, objects, hashed("100.00"), "object-replicator", "--partitions", strings.Join(names, ","))
+}
+
+// audit lets the auditor resume a pass of which only a sample remains.
+func (b *bench) audit(ctx context.Context) (work, error) {
+	names, objects := b.partitions(len(b.store.perPartition) / 2)
+	status := `{"partitions": ["` + strings.Join(names, `", "`) + `"]}`
+	if err := os.WriteFile(filepath.Join(b.disk.dir, "objects", "auditor_status_ALL.json"), []byte(status), 0o644); err != nil {
+		return work{}, err
+	}
+	return b.node.pass(ctx, objects, fmt.Sprintf("Locally: %d passed, 0 quarantined, 0 errors", objects), "object-auditor")
 }
