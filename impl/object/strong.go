@@ -187,9 +187,11 @@ func (c *call) addVote(power int, resp *web.Response) {
 		resp.Header.Set(quorum.RowsHeader, votes)
 	}
 	switch s := resp.Status; {
-	case s == http.StatusCreated && c.policy.EC == nil: // the commit of a fragment also succeeds if it is superseded
+	case s == http.StatusCreated && c.policy.EC == nil, // the commit of a fragment also succeeds if it is superseded
+		s == http.StatusNoContent && c.Method == http.MethodDelete:
+		written := quorum.State{Data: c.time, Meta: c.time, Type: c.time, Deleted: c.Method == http.MethodDelete}
 		if m, promise, err := c.obj.Voter(power); err == nil {
-			resp.Header.Set(quorum.Header, c.voteOn(nil, quorum.State{Data: c.time, Meta: c.time, Type: c.time}, m, promise).String())
+			resp.Header.Set(quorum.Header, c.voteOn(nil, written, m, promise).String())
 		}
 	case resp.OK(), s == http.StatusNotFound, s == http.StatusConflict:
 		if f, v, err := c.openVoting(power, diskfile.OpenOptions{Now: c.time}); err == nil {
