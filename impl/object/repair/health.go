@@ -30,7 +30,7 @@ type cachedCount struct {
 
 // due reports whether it is time to count.
 func (c cachedCount) due(sum string) bool {
-	return c.countedSum != sum && c.lastSum == sum || c.since.Elapsed() > recountInterval
+	return c.countedSum != sum && (c.lastSum == sum || c.since.Elapsed() > recountInterval)
 }
 
 // get returns the number of objects in a partition whose hashes have the given sum. It calls
