@@ -40,7 +40,7 @@ func (c tappedConn) Write(p []byte) (int, error) {
 }
 
 func TestRecordsAreSentTogether(t *testing.T) {
-	for size, writes := range map[int]int{1: 1, 16 << 10: 1, 16<<10 + 1: 1, 200_000: 1, 256 << 10: 1, 600_000: 3} {
+	for size, writes := range map[int]int{1: 1, 16 << 10: 1, 16<<10 + 1: 1, 64 << 10: 1, 200_000: 1, 256 << 10: 1, 600_000: 3} {
 		bubble(t, fmt.Sprint(size), func(t *testing.T, w *world) {
 			w.serve(config.TLSRequire)
 			tap := &tappedNet{Net: w.client.Net}

@@ -103,10 +103,14 @@ func (c *conn) WriteFramed(head, p, tail []byte) (n int, err error) {
 	}
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	defer c.below.more.Store(false)
+	total := len(head) + len(p) + len(tail)
+	c.below.more.Store(poolFor(total))
+	defer c.below.more.Store(nil)
 	for _, piece := range [...][]byte{head, p, tail} {
 		if len(piece) > 0 && err == nil {
-			c.below.more.Store(n+len(piece) < len(head)+len(p)+len(tail))
+			if n+len(piece) == total {
+				c.below.more.Store(nil)
+			}
 			var m int
 			m, err = c.Conn.Write(piece)
 			n += m
