@@ -156,7 +156,7 @@ func checkContainerUpdates(headers []http.Header, containers []*ring.Device) {
 func (c *call) sendersPerContainer(t target, replicas int) int {
 	_, role := objectlock.BucketOf(c.path.Container)
 	newVersion := role == objectlock.Versions && c.req.Method == http.MethodPut
-	if t.policy.Strong { // ensureRow sends the row again unless a quorum has it
+	if t.policy.Strong && !c.unlisted() && !c.undoes { // ensureRow sends the row again unless a quorum has it
 		return 1
 	} else if newVersion || c.req.Meta.StrictContainers && !t.ring.HasHandoffs() {
 		return max(replicas-t.quorum(replicas), 0) + 1

@@ -133,7 +133,7 @@ func (m *mergedRead) lists(object string) bool {
 
 // undoPut deletes the object that the call has stored, but no later one.
 func (c *call) undoPut(t target) bool {
-	undo := &call{Server: c.Server, ctx: c.ctx, path: c.path, stamped: c.stamped, policy: c.policy, objectRing: c.objectRing, voters: c.voters}
+	undo := &call{Server: c.Server, ctx: c.ctx, path: c.path, stamped: c.stamped, policy: c.policy, objectRing: c.objectRing, voters: c.voters, undoes: true}
 	undo.req = c.req.Sub(http.MethodDelete, c.req.Path, c.req.Source)
 	undo.stamp = c.stamp.WithOffset(c.stamp.Offset() + 1)
 	nodes := undo.objectNodes(t, fanout.Deleting)

@@ -150,9 +150,10 @@ type call struct {
 	voters     []int         // the devices that have responded in the first phase of a strongly consistent write
 	laterVotes []quorum.Vote // see votesOnWrite
 	// firstPhase holds the votes on which the timestamp of a strongly consistent object write is based. It is nil
-	// if the write has omitted that phase.
+	// if the write is conditional, or has omitted that phase.
 	firstPhase []quorum.Vote
 	refusals   fanout.Refusals
+	undoes     bool // it is the DELETE of undoPut
 	overtaken  bool // a quorum has refused the PUT for the metadata of a later POST
 }
 
