@@ -55,9 +55,9 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 		head := c.derive(http.MethodHead, c.path, http.Header{})
 		head.getObject(t, head.objectHeader(t)).Discard()
 	}
-	var read *fanout.PriorRead
+	var read *swift.Timestamp
 	if t.policy.Strong && c.prechecked() && c.req.Header[quorum.NewestHeader] != nil {
-		read = &fanout.PriorRead{Newest: fanout.TimestampOf(c.req.Header, quorum.NewestHeader)}
+		read = new(fanout.TimestampOf(c.req.Header, quorum.NewestHeader))
 	}
 	// The write gets the timestamp of its ballot. If a filter has ordered it at an earlier one, a later write must
 	// still supersede it: that may be the deletion of what another attempt of the same write has stored.
@@ -72,7 +72,7 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 	a, at, err := t.engine.Conditional(c.ctx, fanout.ConditionalRequest{
 		Method: c.req.Method, Entity: c.path.String(), Headers: headers, Ring: t.ring, Partition: part,
 		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)), Failures: &c.req.Meta.Failures, Refusals: &c.refusals,
-		Holds: holdsInOrder, Margin: margin, Strong: t.policy.Strong, Read: read, Now: c.nextStamp, Body: c.req.Body, Length: c.req.ContentLength, Footers: c.footers.source(),
+		Holds: holdsInOrder, Margin: margin, Strong: t.policy.Strong, ReadNewest: read, Now: c.nextStamp, Body: c.req.Body, Length: c.req.ContentLength, Footers: c.footers.source(),
 		MaxSize: c.swift.Limits.MaxFileSize, TxnID: c.req.Meta.TxnID, VersionID: fanout.TimestampOf(c.req.Header, swift.BackendVersionID),
 	})
 	if err != nil {

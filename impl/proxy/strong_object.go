@@ -73,7 +73,7 @@ func (c *call) settlesDeletion(t target, v *metaupdate.View) bool {
 	return head.Status == http.StatusNotFound || head.OK() && v.Object == nil && metaupdate.DataTimestamp(head.Header).After(v.Deleted)
 }
 
-// order is the first phase of a write. Unless a filter has chosen the timestamp, it takes one after those of
+// order is the first phase of a write, if that needs one. Unless a filter has chosen the timestamp, it takes one after those of
 // a quorum.
 func (c *call) order(t target) *web.Response {
 	if c.omitsFirstPhase(t) {
@@ -94,15 +94,15 @@ func (c *call) order(t target) *web.Response {
 const maxUnqueriedSize = 64 << 10
 
 // omitsFirstPhase reports whether a write is sent at once. One whose timestamp is final needs the first phase only to
-// find the voters, and storedLate does that if they are not the primaries.
+// find the voters.
 func (c *call) omitsFirstPhase(t target) bool {
 	isFinal := !c.isOrdered() && c.prechecked() && c.req.Method != http.MethodPost
 	isCheap := t.policy.EC == nil && c.req.ContentLength >= 0 && c.req.ContentLength <= maxUnqueriedSize
-	return isFinal && isCheap && c.objectNodes(t, fanout.Writing).Steady()
+	return isFinal && isCheap && c.fan.Steady(t.ring, t.ring.Partition(c.swift.Hasher.Hash(c.path)))
 }
 
 // storedLate reports whether a quorum has a write without a first phase, although its results have not shown one. The
-// read finds or creates the voters, and writes back to them.
+// proxy's ring may be outdated, or a voter emptied. The read finds the voters, and writes back to them.
 func (c *call) storedLate(t target) bool {
 	return c.firstPhase == nil && c.settlesAt(t, c.stamp)
 }

@@ -52,7 +52,7 @@
 // older state. With such a quorum, every later write has learned of the state from one of its
 // devices. Doubt does not matter either if every device to which those ballots were sent has the
 // state: none has accepted the write in question, and one in doubt would refuse it. A proposer
-// sends its ballot only to the devices that have responded to its query, so a device that was down
+// sends its ballot only to the devices that have responded to its query or upload, so a device that was down
 // is not needed.
 //
 // In both cases the state is chosen, and stays so. In a strongly consistent policy, a proxy that finds this
@@ -78,7 +78,7 @@
 //     device. If a majority is divided among configurations of one epoch that differ only in
 //     incarnations, it joins a common successor.
 //   - A proxy with an older ring uses the newer configuration if a quorum of it is among its primaries.
-//     It sends ballots only to members.
+//     It asks only members to accept.
 //   - A device that is not a voter joins when a quorum has caught it up: each member first
 //     fences its outstanding promises, then sends the device all of its objects, then
 //     passes on the ballots that it has promised. Every write accepted or promised by the

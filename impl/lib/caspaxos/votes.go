@@ -82,7 +82,7 @@ func (v *Votes) nextStep() Step {
 // it returns nil, and the voters need a query and [Votes.NextStep].
 func (v *Votes) Unanimous() *Config {
 	latest := v.Latest()
-	if latest == nil || len(latest.Members) != len(v.IDs) || latest.nonMembers(v.IDs) > 0 {
+	if latest == nil || !latest.hasDevices(v.IDs) {
 		return nil
 	}
 	if n := len(v.joined(latest)); n < len(v.Responses) || n < swift.Majority(len(v.IDs)) {

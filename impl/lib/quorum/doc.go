@@ -14,6 +14,8 @@
 // A write is never repeated with another timestamp, because it could then take effect twice. The exception
 // is a POST that has met another with its timestamp, since the replicas would otherwise never agree.
 //
+// The steps of a write to a versioned key have their timestamps already, and omit the first phase if the proxy knows the voters.
+//
 // A device that has quarantined the object has no vote on it. If that leaves no quorum, its vote counts in
 // the first phase of an unconditional PUT or DELETE, which needs only timestamps, provided that all primaries respond.
 //

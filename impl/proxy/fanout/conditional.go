@@ -45,17 +45,13 @@ type ConditionalRequest struct {
 	Margin int64
 	// Strong is set in a strongly consistent policy.
 	Strong bool
-	// Read, if not nil, describes a strongly consistent read of the object on which the condition has just held.
-	Read *PriorRead
+	// ReadNewest, if not nil, is the quorum.NewestHeader of a read on which the condition has just held. That
+	// read can take the place of the first query.
+	ReadNewest *swift.Timestamp
 	// Failures is as in NodeOptions.
 	Failures *web.Failures
 	// Refusals, if not nil, receives the outcomes of writes.
 	Refusals *Refusals
-}
-
-// PriorRead is a read that takes the place of the query in the first round of a conditional write.
-type PriorRead struct {
-	Newest swift.Timestamp // its quorum.NewestHeader
 }
 
 // ConditionConflict is the value of swift.BackendCondition in a 409: nothing was written, and a retry may succeed.
@@ -104,6 +100,11 @@ func (f *Fanout) Conditional(ctx context.Context, r ConditionalRequest) (a Resul
 			c.settle(c.unsettled)
 		}
 	}()
+	if r.ReadNewest != nil && r.Method == http.MethodPut && r.Encoder == nil && f.Steady(r.Ring, r.Partition) {
+		if a, at, retry, err := c.attemptUnqueried(); err != nil || !retry {
+			return a, at, err
+		}
+	}
 	for attempt := range conditionalAttempts {
 		if attempt > 0 {
 			pause := time.Duration(attempt) * conditionalPause
@@ -111,11 +112,8 @@ func (f *Fanout) Conditional(ctx context.Context, r ConditionalRequest) (a Resul
 				return a, at, clientGoneError(ctx)
 			}
 		}
-		round, retry := c.attempt, false
-		if attempt == 0 && r.Read != nil && r.Method == http.MethodPut && r.Encoder == nil && c.iter.Steady() {
-			round = c.attemptUnqueried
-		}
-		if a, at, retry, err = round(); err != nil || !retry {
+		var retry bool
+		if a, at, retry, err = c.attempt(); err != nil || !retry {
 			return a, at, err
 		}
 		rare.ConditionRetried.Hit()
@@ -167,7 +165,7 @@ func (c *conditional) attemptUnqueried() (a Result, at swift.Timestamp, retry bo
 	if a, done, err := c.stage(ids); done || err != nil {
 		return a, at, false, err
 	}
-	return c.propose(c.upload.receivers(), c.r.Read.Newest, (*caspaxos.Votes).Unanimous)
+	return c.propose(c.upload.receivers(), *c.r.ReadNewest, (*caspaxos.Votes).Unanimous)
 }
 
 // propose obtains the promises of the acceptors for a ballot above seen, and writes if the condition holds on the state that

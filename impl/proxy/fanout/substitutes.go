@@ -9,7 +9,6 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
-	"apus/impl/perturb"
 	"apus/impl/ring"
 )
 
@@ -92,17 +91,6 @@ func (n *Nodes) withoutQuorum() progress {
 // substituted reports whether some of the primaries of n are not those of the ring.
 func (n *Nodes) substituted() bool { return !sameDevices(n.primaries, n.ring.Primaries(n.part)) }
 
-// Steady reports whether, as far as the proxy knows, the primaries are the voters and all work. A write to
-// them may then omit the requests that would find that out.
-func (n *Nodes) Steady() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	impaired := func(node *Node) bool {
-		return node.Handoff || n.f.limiter.limited(n.withAddr(node), http.MethodPut)
-	}
-	return !n.substituted() && !slices.ContainsFunc(n.mu.first, impaired) && !perturb.PartitionUnsteady.Taken()
-}
-
 // partitionKey includes the ring itself, so that a new ring begins without substitutes.
 type partitionKey struct {
 	ring *ring.Ring
@@ -121,7 +109,8 @@ const votersLifetime = time.Minute
 
 // substitutes holds the voters of the partitions that have lately had any.
 type substitutes struct {
-	inUse atomic.Bool // spares requests the lock while no replica moves
+	none  confirmations // the partitions that are known to need none
+	inUse atomic.Bool   // spares requests the lock while no replica moves
 	mu    sync.Mutex
 	known map[partitionKey]knownVoters
 	swept host.Stopwatch
@@ -158,6 +147,7 @@ func (s *substitutes) learn(key partitionKey, config *caspaxos.Config, polled bo
 	if config != nil {
 		next.epoch, next.devices = config.Epoch, votersIn(config, key.ring, key.part)
 	}
+	s.none.set(key, config != nil && consistsOf(config, primaries))
 	ordinary := sameDevices(next.devices, primaries)
 	if ordinary && !s.inUse.Load() {
 		return
