@@ -15,7 +15,7 @@ const (
 )
 
 // Batcher collects the items that arrive while earlier ones are being sent, and sends them together. An item
-// without competitors is sent at once. The zero value is ready to use, and a nil Batcher sends each item alone.
+// without competitors is sent at once. The zero value is ready to use.
 type Batcher[T any] struct {
 	mu   sync.Mutex
 	last *items[T] // the latest batch
@@ -34,9 +34,6 @@ var errPanicked = errors.New("the request that was sending the batch has panicke
 // Add returns the result of sending the batch with an item. The send of the batch's first caller is used, with a
 // context that does not end. The item may still be sent after Add has returned ctx's error.
 func (b *Batcher[T]) Add(ctx context.Context, item T, send func(context.Context, []T) error) error {
-	if b == nil {
-		return send(ctx, []T{item})
-	}
 	own, previous := b.join(item)
 	if own == previous {
 		select {

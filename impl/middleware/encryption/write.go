@@ -107,8 +107,9 @@ func (u *upload) newBody(keys atrest.Keys) atrest.Body {
 	return atrest.NewBody(keys)
 }
 
-// proxyHashes reports whether the proxy is known to hash a large body itself, which it does for
-// erasure coding. Otherwise the filter must, so that object servers can verify what they receive.
+// proxyHashes reports whether the proxy is known to hash a large body itself. That is so for erasure
+// coding, whereas for replicas it depends on the proxy's options. Otherwise the filter must, so that object
+// servers can verify what they receive.
 func (c *call) proxyHashes(ctx context.Context) bool {
 	if n := c.req.ContentLength; n >= 0 && n < bufferSize || c.req.Header[swift.BackendStoragePolicyIndex] != nil {
 		return false

@@ -134,7 +134,7 @@ type Store struct {
 	// NewRequest returns a pre-authorized request.
 	NewRequest func(method string, p swift.Path) *web.Request
 	Clock      host.Clock
-	// Intents is shared by the stores of a proxy. It may be nil.
+	// Intents is shared by the stores of a proxy.
 	Intents *groupcommit.Batcher[Intent]
 }
 

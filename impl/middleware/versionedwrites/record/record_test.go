@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"apus/impl/lib/groupcommit"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/swift"
@@ -45,7 +46,8 @@ var subject = Subject{Path: swift.Path{Account: "a", Container: "c", Object: "di
 
 func newCluster() (*cluster, *Store) {
 	c := &cluster{clock: filtertest.NewClock(1_800_000_000), intents: map[string]bool{}, items: map[int64]string{}, listed: map[int64]bool{}}
-	return c, &Store{Proxy: c, Clock: c.clock, NewRequest: func(method string, p swift.Path) *web.Request { return web.NewRequest(method, "/v1"+p.String()) }}
+	newRequest := func(method string, p swift.Path) *web.Request { return web.NewRequest(method, "/v1"+p.String()) }
+	return c, &Store{Proxy: c, Clock: c.clock, NewRequest: newRequest, Intents: &groupcommit.Batcher[Intent]{}}
 }
 
 // step runs do unless the step is refused, and reports whether the caller learns of it.

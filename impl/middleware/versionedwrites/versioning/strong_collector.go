@@ -76,7 +76,7 @@ func (c *Collector) pass(ctx context.Context) {
 	c.warn(ctx, "cannot read or change a queue of writes to versioned keys", g.Wait())
 }
 
-// collect finishes the write of an intent, or deletes its staged version. It deletes the record too, unless a later intent will.
+// collect finishes the write of an intent, or deletes its staged version. It deletes the record too if that write was the last.
 func (c *Collector) collect(ctx context.Context, i record.Intent) error {
 	o := c.filter.ownRequest(i.Path)
 	s := o.inPolicy(nil, i.Policy)
