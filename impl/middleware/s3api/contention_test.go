@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"net/http"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -13,41 +14,59 @@ import (
 	"apus/impl/web"
 )
 
-func TestRefusalsArePaced(t *testing.T) {
+func TestPacer(t *testing.T) {
+	const ms = time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorldUntracked(t, "", "bucket")
-		w.ok("PUT", "/bucket/hot", "data")
-		w.ok("PUT", "/bucket/other", "data")
-		const work = 5 * time.Millisecond
-		w.Fail = func(req *web.Request) int { return map[string]int{"GET": http.StatusPreconditionFailed}[req.Method] }
-		w.before = func(req *web.Request) {
-			if req.Method == http.MethodGet || req.Method == http.MethodPut {
-				time.Sleep(work)
-			}
+		var p pacer
+		for _, c := range []struct {
+			what               string
+			key                string
+			after, took, delay time.Duration
+		}{
+			{"the first refusal", "a", 0, 2 * ms, 0},
+			{"one client repeats its request", "a", 3 * ms, 2 * ms, 0},
+			{"a competitor", "a", ms, 2 * ms, 7 * ms},
+			{"another key", "b", 0, 2 * ms, 0},
+			{"a slow competitor", "a", 0, time.Minute, 15 * ms},
+			{"its successor", "a", 0, 2 * ms, 15*ms + maxRefusalPause},
+			{"after the race", "a", time.Second, time.Minute, 0},
+		} {
+			time.Sleep(c.after)
+			require.Equal(t, c.delay, p.schedule(c.key, c.took), c.what)
 		}
-		delay := func(status int, method, path string, header ...string) time.Duration {
-			begun := time.Now()
-			assert.Equal(t, status, w.s3(method, path, "", header...).Status)
-			return time.Since(begun) - work
-		}
-		lose := func(key string) time.Duration {
-			return delay(http.StatusPreconditionFailed, "PUT", "/bucket/"+key, "If-None-Match", "*")
-		}
-		require.Zero(t, lose("hot"))
-		require.Zero(t, lose("other"))
-		require.Zero(t, delay(http.StatusOK, "PUT", "/bucket/hot"))
-		require.Zero(t, delay(http.StatusPreconditionFailed, "GET", "/bucket/hot", "If-Match", `"other"`))
-
-		time.Sleep(time.Second)
-		delays := make([]time.Duration, 100)
-		var losers sync.WaitGroup
-		for i := range delays {
-			losers.Go(func() { delays[i] = lose("hot") })
-			time.Sleep(time.Nanosecond)
-		}
-		losers.Wait()
-		for i, got := range delays {
-			require.Equal(t, min(time.Duration(i)*refusalPause*work, maxRefusalDelay), got.Round(time.Millisecond), i)
+		require.Len(t, p.last, 1, "old keys are forgotten")
+		for range 1000 {
+			require.LessOrEqual(t, p.schedule("a", time.Second), maxRefusalDelay)
 		}
 	})
+}
+
+func TestOnlyLostSwapsArePaced(t *testing.T) {
+	const work = 5 * time.Millisecond
+	for _, c := range []struct {
+		method, condition string
+		last              time.Duration // the response of the last of three concurrent clients
+	}{
+		{"PUT", "If-Match", work + 2*refusalPause*work},
+		{"PUT", "If-None-Match", work},
+		{"GET", "If-Match", work},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorldUntracked(t, "", "bucket")
+			w.ok("PUT", "/bucket/key", "data")
+			w.before = func(req *web.Request) { time.Sleep(map[string]time.Duration{c.method: work}[req.Method]) }
+			w.Fail = func(req *web.Request) int { return map[string]int{c.method: http.StatusPreconditionFailed}[req.Method] }
+			var clients sync.WaitGroup
+			took, begun := make([]time.Duration, 3), time.Now()
+			for i := range took {
+				clients.Go(func() {
+					assert.Equal(t, http.StatusPreconditionFailed, w.s3(c.method, "/bucket/key", "", c.condition, "*").Status)
+					took[i] = time.Since(begun)
+				})
+				time.Sleep(time.Nanosecond)
+			}
+			clients.Wait()
+			require.Equal(t, c.last, slices.Max(took).Round(time.Millisecond), c)
+		})
+	}
 }

@@ -11,7 +11,6 @@ import (
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
-	"apus/impl/lib/keylock"
 	"apus/impl/middleware"
 	"apus/impl/middleware/access"
 	"apus/impl/middleware/iam"
@@ -48,8 +47,8 @@ type filter struct {
 	parsed *parsedSettings
 	// largeDeletes bounds the memory of concurrent DeleteObjects requests.
 	largeDeletes admission
-	// refusals holds the keys for which a conditional write has just been refused.
-	refusals *keylock.Map
+	// refusals spaces out the responses to writers that compete for a key.
+	refusals *pacer
 }
 
 var (
@@ -67,7 +66,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	policies := env.Swift.Policies
 	f := filter{
 		settings: s, clock: env.Host.Clock, events: env.Events, limits: &env.Swift.Limits, policies: policies, encrypts: env.Info.Encrypts(),
-		capabilities: sync.OnceValue(env.Info.Public), parsed: &parsedSettings{}, largeDeletes: make(admission, documentSlots), refusals: &keylock.Map{},
+		capabilities: sync.OnceValue(env.Info.Public), parsed: &parsedSettings{}, largeDeletes: make(admission, documentSlots), refusals: &pacer{},
 		iam: func() *iam.Service { return middleware.Provided[*iam.Service](env.Info) },
 		activeSecretID: func() string { // a keymaster may be built after this filter
 			keys, _ := env.Info.Admin()[keymaster.InfoSection].(keymaster.Info)
