@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -111,4 +112,23 @@ func TestUploadsAreVerifiedFromProxyToDisk(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestRefusedUploadDoesNotWaitForAHungNode(t *testing.T) {
+	a := strongScheme.start(t, "post_quorum_timeout = 0.1", "node_timeout = 600")
+	a.assign(t, "object", 1, 0, 1, 2)
+	require.Equal(t, 201, a.do(t, "PUT", "/c", nil).status)
+	responded := make(chan struct{})
+	defer close(responded)
+	a.intercept.Store(new(func(server string, req *web.Request) *web.Response {
+		if server == "object0" && req.Method == "PUT" {
+			select {
+			case <-responded:
+			case <-time.After(20 * time.Second):
+				t.Error("the client is still waiting")
+			}
+		}
+		return nil
+	}))
+	require.Equal(t, 422, a.do(t, "PUT", "/c/o", strings.NewReader("data"), "Etag", md5Of("other")).status)
 }

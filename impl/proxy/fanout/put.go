@@ -297,7 +297,7 @@ func (p *putter) footer() (text []byte, err error) {
 func (p *putter) gather(replace func(http.Header)) (Result, error) {
 	err := p.Await(replace, func() bool { return len(p.live) == 0 }, func() bool {
 		if p.r.Stable != nil {
-			return p.r.Stable(p.results)
+			return countClass(p.results, 4) >= swift.Majority(p.n) || p.r.Stable(p.results)
 		}
 		return HaveQuorum(p.results, swift.WriteQuorum(p.n))
 	})
