@@ -79,6 +79,22 @@ func TestLostQuorumNeedsTwoQueries(t *testing.T) {
 	require.Equal(t, map[FindingKind][]uint32{VotersLost: {0}, VotersMissing: {3}}, got)
 }
 
+func TestVotersBetweenConfigurationsHaveAQuorum(t *testing.T) {
+	in := func(epoch int64, incarnation string) DeviceStatus {
+		config := &caspaxos.Config{Epoch: epoch, Members: []caspaxos.Member{{ID: 0, Incarnation: "a"}, {ID: 1, Incarnation: "b"}, {ID: 2, Incarnation: "c"}}}
+		return DeviceStatus{Voters: map[uint32]caspaxos.Membership{0: {Incarnation: incarnation, Config: config, Joined: true}}}
+	}
+	emptied := DeviceStatus{Voters: map[uint32]caspaxos.Membership{}}
+	for want, disks := range map[FindingKind]map[int]DeviceStatus{
+		VotersIncomplete: {0: in(2, "a"), 1: in(1, "b"), 2: emptied},
+		VotersLost:       {0: in(2, "a"), 1: emptied, 2: emptied},
+	} {
+		r := &Ring{Ring: ring.New([]*ring.Device{{ID: 0}, {ID: 1}, {ID: 2}}, 0, [][]uint16{{0}, {1}, {2}})}
+		r.Survey(func() { r.Disks = disks })
+		require.Equal(t, want, r.voterFinding(0, AllRequests))
+	}
+}
+
 // A proxy whose last request precedes the ring change is not blamed together with one that keeps the old ring.
 func TestIdleProxyIsOnlyAWarning(t *testing.T) {
 	r := &clusterOf(t, []*ring.Device{{ID: 0}, {ID: 1}, {ID: 2}}, nil).Rings[0]

@@ -281,6 +281,13 @@ func (r *Ring) VoterFindings(voting Voting) (out []Finding) {
 	return out
 }
 
+// isReconfiguring reports whether voters without a quorum are only between two configurations. A request completes
+// that step by itself, and usually the devices have merely responded at different times.
+func (r *Ring) isReconfiguring(p uint32, v *caspaxos.Votes) bool {
+	latest := v.Latest()
+	return latest != nil && latest.Epoch > 1 && (r.unconfirmed[p] || v.NextStep().Op == caspaxos.OpJoin)
+}
+
 // voterFinding returns the kind of finding for a partition, or "". A device that is down is reported by itself,
 // so it counts only if no quorum is left.
 func (r *Ring) voterFinding(p uint32, voting Voting) FindingKind {
@@ -305,7 +312,7 @@ func (r *Ring) voterFinding(p uint32, voting Voting) FindingKind {
 		return VotersUnreachable
 	case len(v.Responses) < len(v.IDs):
 		return ""
-	case !v.HasQuorum():
+	case !v.HasQuorum() && !r.isReconfiguring(p, v):
 		return VotersMissing
 	}
 	return VotersIncomplete
