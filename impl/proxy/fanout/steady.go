@@ -14,7 +14,8 @@ import (
 
 // Steady reports whether a vote has shown that the primaries of a partition are its voters, and none of them is
 // error-limited. A write may then omit the requests that find the voters. That stays true until the ring changes,
-// and a proxy with a new ring knows nothing yet. One with an outdated ring learns better from the write's results.
+// and a proxy with a new ring knows nothing yet. One with an outdated ring may get too few votes, after the node timeout
+// if a voter hangs too, and must then find the voters by a read.
 func (f *Fanout) Steady(r *ring.Ring, part uint32) bool {
 	primaries := r.Primaries(part)
 	limited := func(d *ring.Device) bool {
