@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -69,4 +70,20 @@ func TestOnlyLostSwapsArePaced(t *testing.T) {
 			require.Equal(t, c.last, slices.Max(took).Round(time.Millisecond), c)
 		})
 	}
+}
+
+// The key is missing when the DELETE arrives, and has the expected content by the time that its versions are listed.
+func TestConditionalDeleteThatOverlapsTheFirstUpload(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	w.ok("PUT", "/bucket?versioning", keepVersions)
+	w.before = func(req *web.Request) {
+		if req.Method == http.MethodGet && req.Path == "/v1/a/bucket" {
+			w.before = nil
+			w.ok("PUT", "/bucket/key", "")
+			w.clock.Advance(time.Second)
+		}
+	}
+	require.Equal(t, http.StatusNoContent, w.s3("DELETE", "/bucket/key", "", "If-Match", swift.EmptyMD5).Status)
+	require.Nil(t, w.before, "the upload has overlapped")
+	require.Equal(t, http.StatusNotFound, w.s3("GET", "/bucket/key", "").Status)
 }

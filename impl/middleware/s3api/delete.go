@@ -41,6 +41,32 @@ func (rm *objectRemover) remove(key string, query url.Values, condition func(*we
 		return nil, err
 	}
 	defer release()
+	for repeated := false; ; repeated = true {
+		r, err := rm.request(key, query, condition)
+		if err != nil {
+			return nil, err
+		}
+		specific := !query.Has("version-id") && hasSpecificCondition(r)
+		resp, err := c.do(r)
+		if specific && hasErrorCode(err, s3err.NoSuchKey) {
+			marker, hidden, err := rm.versions.findDeleteMarker(key, true)
+			if err == nil && marker == "null" && !repeated { // the listed version may be that of a concurrent upload
+				continue
+			} else if err != nil || hidden {
+				return nil, cmp.Or[error](err, s3err.PreconditionFailed.New("Condition", c.failedCondition()))
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		resp.Discard()
+		return resp, nil
+	}
+}
+
+// request returns the sub-request of remove.
+func (rm *objectRemover) request(key string, query url.Values, condition func(*web.Request) error) (*web.Request, error) {
+	c := rm.call
 	target := url.Values{}
 	r := c.request(http.MethodDelete, c.bucket, key)
 	for name, v := range query {
@@ -58,16 +84,5 @@ func (rm *objectRemover) remove(key string, query url.Values, condition func(*we
 			return nil, err
 		}
 	}
-	specific := !query.Has("version-id") && hasSpecificCondition(r)
-	resp, err := c.do(r)
-	if specific && hasErrorCode(err, s3err.NoSuchKey) {
-		if _, hidden, err := rm.versions.findDeleteMarker(key, true); err != nil || hidden {
-			return nil, cmp.Or[error](err, s3err.PreconditionFailed.New("Condition", c.failedCondition()))
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	resp.Discard()
-	return resp, nil
+	return r, nil
 }
