@@ -90,6 +90,7 @@ func (c *testCase) deleteSLO(t subject) *request {
 		return q.withQuery("async", "yes")
 	}
 	plain := t.isWritable() && t.bucket.versioning() == "" && c.isOrdinary(t) && t.version.slo
+	plain = plain && t.bucket.partSettings.archive() == "" // deleting a part would write to the archive
 	q.plainIf(plain, t.need("GetObject"), t.need("DeleteObject")).sufficientOnly = true
 	return q
 }

@@ -59,6 +59,9 @@ func onVersion(action string, v *version, byID bool) need {
 	if byID {
 		n.action, n.facts[versionIDKey] = strings.Replace(action, "Object", "ObjectVersion", 1), v.id
 	}
+	if byID && v.replaced { // it is listed under its ID, but a policy for null versions still covers it
+		delete(n.facts, versionIDKey)
+	}
 	if v.symlink == "" {
 		n.facts[existingTagKey] = v.tags[classTag]
 	}
