@@ -122,7 +122,11 @@ var writebackCases = []testCase[failingEnv]{
 		must(t, f.Sync())
 		want(t, "content", readAll(t, f), lostText)
 		f.DropCache(0, 0)
-		if got := readAll(t, f); got == lostText {
+		got := make([]byte, len(lostText))
+		if _, err := f.ReadAt(got, 0); !errors.Is(err, host.ErrIO) && err != io.EOF { // ext4 in Linux 7.3 fails the read
+			must(t, err)
+		}
+		if string(got) == lostText {
 			t.Fatal("the disk has data whose writeback failed")
 		}
 	}},
