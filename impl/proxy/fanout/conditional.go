@@ -148,6 +148,11 @@ func (c *conditional) attempt() (a Result, at swift.Timestamp, retry bool, err e
 			return a, at, false, err
 		}
 	}
+	if c.upload != nil { // a node that has refused the body cannot accept the ballot
+		if acceptors = c.upload.holders(acceptors); len(acceptors) < c.needed() { // an earlier attempt has chosen other nodes
+			return conflictResult(), at, false, nil
+		}
+	}
 	return c.propose(acceptors, current.Seen(), func(promises *caspaxos.Votes) *caspaxos.Config {
 		promises.DropResigned(current)
 		return voters
@@ -200,7 +205,7 @@ func (c *conditional) propose(
 	if c.superseded(state) {
 		return conflictResult(), at, false, nil
 	}
-	if c.upload != nil && c.upload.promised(votes) < c.needed() { // an earlier attempt has chosen other nodes
+	if c.upload != nil && c.upload.promised(votes) < c.needed() {
 		return conflictResult(), at, false, nil
 	}
 	if c.checkProposal(seen, votes, voters, at) != nil {

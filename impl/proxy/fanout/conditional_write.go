@@ -146,6 +146,14 @@ func (u *stagedUpload) receivers() (ids []int) {
 	return ids
 }
 
+// holders returns those of the IDs whose nodes have the body or are still receiving it.
+func (u *stagedUpload) holders(ids []int) []int {
+	u.reap(nil)
+	return slices.DeleteFunc(ids, func(id int) bool {
+		return !slices.ContainsFunc(u.live, func(l *Upload) bool { return l.Node.ID == id })
+	})
+}
+
 // promised counts the nodes that have the body and have promised the ballot.
 func (u *stagedUpload) promised(votes *caspaxos.Votes) (n int) {
 	for _, l := range u.live {
