@@ -141,7 +141,7 @@ func (c *integrity) origin(o *model.Op, id model.ValueID) bool {
 // incompleteDLO reports whether the response is a dynamic large object that legitimately lacks
 // some segments. A DLO follows the container listing, and a container replica lacks the row of
 // a segment whose object server could not reach it: until the updater delivers the row, or
-// permanently if a disk was destroyed, because nothing replicates databases yet. The response
+// permanently if a disk was destroyed or a database quarantined, and nothing replicates databases. The response
 // must still consist of a subset of the segments, in order.
 func (c *integrity) incompleteDLO(o *model.Op, id model.ValueID) bool {
 	w, v := c.writers[id], c.h.Values[id]
@@ -155,7 +155,8 @@ func (c *integrity) incompleteDLO(o *model.Op, id model.ValueID) bool {
 			from = min(from, part.Start)
 		}
 	}
-	if len(c.h.Facts.Destroyed) == 0 && c.h.Facts.Quiet(from, w.Until()) {
+	quarantined := slices.ContainsFunc(c.h.Facts.Lacking, func(i model.Impairment) bool { return i.From <= o.End })
+	if len(c.h.Facts.Destroyed) == 0 && !quarantined && c.h.Facts.Quiet(from, w.Until()) {
 		return false
 	}
 	return matchesSubset(v.Parts, nil, etag, announcedLength(o))

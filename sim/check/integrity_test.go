@@ -226,6 +226,7 @@ func TestUnlistedParts(t *testing.T) {
 		{"one missing, while a part was written", func(h hist) { h.impairNode(2, 3); h.dynamic(0, 2) }, ""},
 		{"one missing, soon after a fault", func(h hist) { h.impairNode(0, 0); h.dynamic(1, 2) }, ""},
 		{"none there, where a disk was lost", func(h hist) { h.Facts.Destroyed = []model.Device{{Node: "node1", Disk: "d1"}}; h.dynamic() }, ""},
+		{"none there, where a database was quarantined", func(h hist) { h.Facts.Lacking = []model.Impairment{{Node: "node1"}}; h.dynamic() }, ""},
 		{"HEAD with one missing", func(h hist) {
 			h.impairNode(2, 3)
 			_, o := h.dynamic(0, 1)
