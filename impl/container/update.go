@@ -33,7 +33,7 @@ func (s *Server) update(ctx context.Context, req *web.Request) *web.Response {
 		return s.Fail(req, err)
 	}
 	items, err := parseRows(body)
-	if err == nil && c.Account == swift.RecordsAccount && len(items) <= groupcommit.MaxBatch { // intents, for which clients wait
+	if err == nil && swift.HoldsQueues(c.Account) && len(items) <= groupcommit.MaxBatch { // rows for which clients wait
 		err = putItems(ctx, b, items)
 	} else if err == nil {
 		err = b.MergeItems(ctx, items, "")

@@ -40,8 +40,9 @@ use = egg:swift#catch_errors
 `
 
 func buildObjectExpirer(p *buildEnv) (worker, error) {
+	p.reportsEvents = true
 	client, proxy, err := p.internalClient(expirer.Agent)
-	if err != nil {
+	if p.reportsEvents = false; err != nil {
 		return nil, err
 	}
 	x, err := expirer.New(p.host, p.swift, p.own, p.rings, client, p.events)

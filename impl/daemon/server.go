@@ -17,6 +17,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/middleware"
 	"apus/impl/middleware/all"
+	"apus/impl/middleware/events"
 	"apus/impl/object"
 	"apus/impl/proxy"
 	"apus/impl/storage/health"
@@ -171,7 +172,9 @@ func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, w
 	if a, ok := a.(interface{ VoterCache() *voterindex.Cache }); ok {
 		env.Voters = a.VoterCache()
 	}
-	env.Proxy = handler
+	if env.Proxy = handler; p.reportsEvents {
+		handler = events.New(env)(handler)
+	}
 	handler, err = wrap(p, env, filters, handler)
 	if err != nil {
 		return nil, nil, err

@@ -29,6 +29,7 @@ type Sink struct {
 	Cleaving    func(Cleaving)
 	Waiting     func(Waiting)
 	Devices     func(Devices)
+	Target      func(Target)
 }
 
 // Request is one finished request of a server.
@@ -138,6 +139,14 @@ type Waiting struct {
 	// Things is the number of queued items.
 	Things int64
 	Oldest int64 // Unix time at which the oldest item became due; 0 if the queue is empty
+}
+
+// Target reports the state of a target of event notifications. Every proxy reports every target.
+type Target struct {
+	Name             string
+	Backlog, Limit   int64
+	Oldest           int64 // Unix time at which the oldest event was queued; 0 if there is none
+	Failing, Removed bool
 }
 
 // Devices reports the state of all devices of a server.
@@ -301,6 +310,13 @@ func (s *Sink) EmitDevices(e Devices) {
 	}
 }
 
+// EmitTarget calls the listener, if there is one.
+func (s *Sink) EmitTarget(e Target) {
+	if s != nil && s.Target != nil {
+		s.Target(e)
+	}
+}
+
 // Tee returns a Sink that forwards events to all of the given ones, in order. Some of them may
 // be nil.
 func Tee(sinks ...*Sink) *Sink {
@@ -332,6 +348,7 @@ func Tee(sinks ...*Sink) *Sink {
 		Cleaving:    tee(kept, (*Sink).EmitCleaving),
 		Waiting:     tee(kept, (*Sink).EmitWaiting),
 		Devices:     tee(kept, (*Sink).EmitDevices),
+		Target:      tee(kept, (*Sink).EmitTarget),
 	}
 }
 

@@ -145,6 +145,18 @@ func Provided[T any](c *Capabilities) (none T) {
 	return none
 }
 
+// AllProvided is like Provided, for a type of which there are several services.
+func AllProvided[T any](c *Capabilities) (all []T) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, service := range c.mu.services {
+		if s, ok := service.(T); ok {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
 // Authenticator is the handler of an auth filter that s3api can call instead of sending it a TEST sub-request.
 // s3api does so if such filters follow it directly, and Env.After names no other filter that may act on a TEST.
 type Authenticator interface {

@@ -263,6 +263,40 @@ func putObject(c *call) *web.Response {
 	if c.dryRun() {
 		return web.NewResponse(http.StatusNoContent)
 	}
+	if errResp := c.beforeWrite(); errResp != nil {
+		return errResp
+	}
+	return c.noteWritten(c.storeObject(t, x, conditional))
+}
+
+// beforeWrite calls the request's BeforeWrite, or arranges for that at the end of its body.
+func (c *call) beforeWrite() *web.Response {
+	req, before := c.req, c.req.BeforeWrite
+	switch {
+	case before == nil:
+	case req.Method == http.MethodPut && req.ContentLength != 0:
+		own := *req
+		own.Body = &web.GatedBody{Reader: req.Body, Length: req.ContentLength, Gate: func() error { return before(c.ctx) }}
+		c.req = &own
+	case before(c.ctx) != nil:
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return nil
+}
+
+// noteWritten adds swift.BackendWritten to the response to a PUT or DELETE that has stored something. An unconditional
+// DELETE leaves a tombstone even if it gets 404.
+func (c *call) noteWritten(resp *web.Response) *web.Response {
+	isPlainDelete := c.req.Method == http.MethodDelete && c.condition() == nil && c.req.Header["X-If-Delete-At"] == nil
+	if resp.OK() || isPlainDelete && resp.Status == http.StatusNotFound {
+		resp.Header[swift.BackendWritten] = []string{c.stamp.Internal()}
+	}
+	return resp
+}
+
+// storeObject performs a PUT that has been validated.
+func (c *call) storeObject(t target, x queueEntry, ifNoneMatch bool) *web.Response {
+	req := c.req
 	if t.policy.Strong { // first, because the lock check depends on the timestamp
 		if errResp := c.orderPut(t); errResp != nil {
 			return errResp
@@ -283,7 +317,7 @@ func putObject(c *call) *web.Response {
 	}
 	a, err := c.put(c.ctx, t, fanout.PutRequest{
 		Entity: c.path.String(), Headers: headers, Nodes: nodes, Body: req.Body, Length: req.ContentLength, Footers: c.footers.source(),
-		MaxSize: c.swift.Limits.MaxFileSize, IfNoneMatch: conditional && !t.policy.Strong, Stable: c.stored(t), TxnID: req.Meta.TxnID,
+		MaxSize: c.swift.Limits.MaxFileSize, IfNoneMatch: ifNoneMatch && !t.policy.Strong, Stable: c.stored(t), TxnID: req.Meta.TxnID,
 		RequireQuorum: isTrue(req.Header.Get(swift.BackendRequireQuorum)), NeedsPrimaries: c.needsPrimaries(t, fanout.Writing),
 		StableLate: func() bool { return c.storedLate(t) },
 	})
@@ -370,6 +404,9 @@ func postObject(c *call) *web.Response {
 	if c.dryRun() {
 		return web.NewResponse(http.StatusNoContent)
 	}
+	if errResp := c.beforeWrite(); errResp != nil {
+		return errResp
+	}
 	c.requireContainer(t) // the object may be that of a PUT whose rows have not arrived yet
 	if resp := c.updateMetadata(t); resp != nil {
 		return resp
@@ -409,6 +446,14 @@ func deleteObject(c *call) *web.Response {
 	if objectlock.Prepares(c.req.Header) {
 		return web.NewResponse(http.StatusNoContent)
 	}
+	if errResp := c.beforeWrite(); errResp != nil {
+		return errResp
+	}
+	return c.noteWritten(c.storeTombstone(t))
+}
+
+// storeTombstone performs a DELETE that has been validated.
+func (c *call) storeTombstone(t target) *web.Response {
 	nodes := c.objectNodes(t, fanout.Deleting)
 	headers, errResp := c.objectWriteHeaders(t, nodes.Replicas()+nodes.DeleteHandoffs(), queueEntry{})
 	if errResp != nil {

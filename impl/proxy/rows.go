@@ -34,8 +34,8 @@ func updateContainer(c *call) *web.Response {
 	case len(body) > maxUpdate:
 		return web.NewResponse(http.StatusRequestEntityTooLarge)
 	}
-	// Clients wait for intents, whose queues are too short to be sharded. The sharder would move rows out of a root anyway.
-	if c.path.Account == swift.RecordsAccount || !isSharded(info.Container(c.ctx, c.Server, c.req, c.path.Account, c.path.Container).ShardingState) {
+	// The sharder would move rows out of a root anyway.
+	if swift.HoldsQueues(c.path.Account) || !isSharded(info.Container(c.ctx, c.Server, c.req, c.path.Account, c.path.Container).ShardingState) {
 		return c.sendRows(c.path, body)
 	}
 	return c.updateShards(body)

@@ -18,6 +18,12 @@ const (
 	BackendUseReplicationNetwork = "X-Backend-Use-Replication-Network"
 )
 
+// BackendWritten, in the response to a PUT or DELETE of an object that has been stored, is the timestamp that the key has got.
+const BackendWritten = "X-Backend-Written"
+
+// BackendEvent names the event notification of a write whose method does not show it; see package events.
+const BackendEvent = "X-Backend-Event"
+
 // BackendHash is the Hasher.Fingerprint of a proxy, in each of its requests. A storage server that has
 // another one responds with 503, and with its own in this header.
 const BackendHash = "X-Backend-Hash"

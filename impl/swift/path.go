@@ -91,8 +91,15 @@ func (h Hasher) Hash(p Path) Hash {
 // Fingerprint returns eight hexadecimal digits that tell Hashers with different prefixes or suffixes apart.
 func (h Hasher) Fingerprint() string { return h.Hash(Path{Account: ".fingerprint"}).String()[:8] }
 
-// RecordsAccount holds the records and intents of versioned keys. Deleting a version needs an intent, so those are exempt from fallocate_reserve.
+// RecordsAccount holds the records and intents of versioned keys.
 const RecordsAccount = ".versioning"
+
+// EventsAccount holds the queues of event notifications.
+const EventsAccount = ".events"
+
+// HoldsQueues reports whether clients' writes wait for the rows of an account's containers. These are never sharded, and are
+// exempt from fallocate_reserve, because deletions need them.
+func HoldsQueues(account string) bool { return account == RecordsAccount || account == EventsAccount }
 
 // UploadsAccount holds the records and hints of multipart uploads. Deleting parts needs them, so they are exempt from fallocate_reserve.
 const UploadsAccount = ".s3_multipart"

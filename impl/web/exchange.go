@@ -49,7 +49,7 @@ func (x *exchange) buildRequest() *Response {
 		}
 		sent["Host"] = []string{host}
 	}
-	x.meta = Meta{TxnID: head.Header.Get("X-Trans-Id"), Log: cfg.Log, Start: cfg.Clock.Now()}
+	x.meta = Meta{TxnID: head.Header.Get("X-Trans-Id"), Log: cfg.Log, Start: cfg.Clock.Now(), Stopping: x.c.serving.stopped}
 	x.req = Request{
 		Method: head.Method, Path: swift.Unquote(raw), RawPath: raw, RawQuery: query,
 		Header: head.Header, Sent: sent, Body: http.NoBody, ContentLength: head.Length,

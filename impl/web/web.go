@@ -81,11 +81,14 @@ type Request struct {
 	// before anything is committed. It adds metadata that depends on the body to footers, which
 	// take precedence over Header. An error aborts the PUT. A filter that sets Footers must call
 	// the previous value, if any, from its own. Sub-requests do not inherit it.
-	Footers    func(footers http.Header) error
-	RemoteAddr string
-	Host       string
-	Proto      string // "HTTP/1.1"
-	TLS        bool   // the connection is encrypted
+	Footers func(footers http.Header) error
+	// BeforeWrite, if set, is called by the proxy app before each authorized write of an object, and for a PUT not before the
+	// end of its body. An error aborts the write. Sub-requests inherit it.
+	BeforeWrite func(context.Context) error
+	RemoteAddr  string
+	Host        string
+	Proto       string // "HTTP/1.1"
+	TLS         bool   // the connection is encrypted
 	// TLSVersion is that of the connection, such as tls.VersionTLS13. It is 0 if a load balancer has terminated TLS.
 	TLSVersion uint16
 
@@ -175,6 +178,8 @@ type Meta struct {
 	ManifestReplaced func(ctx context.Context, object swift.Path, uploadID string)
 	// Watched means that someone will read the Explanation, so that an expensive one is worth its cost.
 	Watched bool
+	// Stopping is closed when the server begins to shut down. A response that has no end of its own must then end.
+	Stopping <-chan struct{}
 	// Cache is set by the cache filter; nil without one.
 	Cache Cache
 
@@ -216,7 +221,7 @@ func (r *Request) Sub(method, path, source string) *Request {
 	s := &Request{
 		Method: method, Path: path, Header: http.Header{}, Body: http.NoBody,
 		RemoteAddr: r.RemoteAddr, Host: r.Host, Proto: r.Proto, TLS: r.TLS, TLSVersion: r.TLSVersion,
-		Meta: r.Meta, Source: source, Grant: r.inherited(),
+		Meta: r.Meta, Source: source, Grant: r.inherited(), BeforeWrite: r.BeforeWrite,
 	}
 	for _, name := range [...]string{"User-Agent", "Referer"} {
 		if v := r.Header.Get(name); v != "" {

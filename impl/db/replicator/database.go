@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"apus/impl/assert"
 	"apus/impl/db/broker"
@@ -93,6 +94,9 @@ func (s *dbTask) run(ctx context.Context) (o outcome, err error) {
 	return o, nil
 }
 
+// eventTombstoneAge is the reclaim age in the queues of events, each of which leaves a tombstone. A stale replica then only repeats events.
+const eventTombstoneAge = time.Hour
+
 // prepare reclaims old tombstones and reads the replication info. If done is true, there is
 // nothing to replicate: the database is gone, or will be removed once its deletion is reported
 // to the account. Replicating it to peers that have already removed theirs would never end.
@@ -106,6 +110,9 @@ func (s *dbTask) prepare(ctx context.Context) (exists, done bool, err error) {
 			s.db.RequireID(s.info.ID)
 			reclaimable, err = s.db.Reclaimable(ctx, now, s.reclaimAge)
 		}
+	}
+	if err == nil && s.info.Account == swift.EventsAccount && s.info.Container != "" && s.reclaimAge > eventTombstoneAge {
+		_, err = s.db.Reclaim(ctx, swift.TimestampOf(now.Add(-eventTombstoneAge)), syncAge)
 	}
 	switch {
 	case swift.Is(err, swift.NotFound): // removed meanwhile

@@ -34,6 +34,7 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/middleware/tempurl/sign"
 	"apus/impl/swift"
+	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 
@@ -203,6 +204,7 @@ func (u *upload) put(p *part) (*web.Request, *sizeLimitReader, error) {
 		path += "/"
 	}
 	put := u.req.Sub(http.MethodPut, path+p.filename(), source)
+	put.Header.Set(swift.BackendEvent, string(notification.Post))
 	for _, name := range [...]string{"Origin", "Access-Control-Request-Method"} {
 		if v := u.req.Header.Get(name); v != "" {
 			put.Header.Set(name, v)

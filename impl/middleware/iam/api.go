@@ -89,7 +89,7 @@ var unsupported = []string{"NewUserName", "PermissionsBoundary", "PolicyArns.", 
 
 // Serve responds to a request to IAM or STS. caller is nil if it is unsigned.
 func (s *Service) Serve(ctx context.Context, req *web.Request, caller *Caller, params url.Values) *web.Response {
-	c := &call{Service: s, ctx: ctx, req: req, store: s.store(req), caller: caller, action: params.Get("Action"), params: params, policies: map[string]*directory.Record{}}
+	c := &call{Service: s, ctx: ctx, req: req, store: s.Store(req), caller: caller, action: params.Get("Action"), params: params, policies: map[string]*directory.Record{}}
 	r, err := c.run()
 	if c.action == "GetSessionToken" || !strings.HasPrefix(c.action, "Get") && !strings.HasPrefix(c.action, "List") {
 		c.audit(r, err)

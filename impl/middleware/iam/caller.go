@@ -164,7 +164,7 @@ func (s *Service) lookUp(ctx context.Context, req *web.Request) lookUp { return 
 // since. A record that was cached before then may just be older, so it is read again.
 func (l lookUp) get(name directory.Name, since moment, expected func(*record) bool) (*record, moment, error) {
 	read := func(ctx context.Context) (*record, int, error) {
-		r, err := l.store(l.req).Get(ctx, name)
+		r, err := l.Store(l.req).Get(ctx, name)
 		if err != nil || !r.Exists() {
 			return nil, len(name.Name) + len(name.Account), err
 		}

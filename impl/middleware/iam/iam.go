@@ -119,7 +119,14 @@ func readSecrets(opts *config.Section, option string) (keys directory.Keyring) {
 	return keys
 }
 
-func (s *Service) store(req *web.Request) directory.Store {
+// Keys returns the secrets that seal the records.
+func (s *Service) Keys() directory.Keyring { return s.allKeys }
+
+// SwiftAccount returns the Swift account with a name, which may already be its full one.
+func (s *Service) SwiftAccount(name string) string { return s.swiftAccount(name, "") }
+
+// Store returns the store of the records, for one request.
+func (s *Service) Store(req *web.Request) directory.Store {
 	return directory.Store{Proxy: s.proxy, Container: s.container, Keys: s.allKeys, Clock: s.host.Clock, Client: req}
 }
 
@@ -263,7 +270,7 @@ func (s *Service) Bind(ctx context.Context, req *web.Request, principals []strin
 // bind also returns the records of the principals' accounts, which need not exist.
 func (s *Service) bind(ctx context.Context, req *web.Request, principals []string) (ids []string, accounts map[string]*directory.Record, err error) {
 	const maxPrincipals = 200
-	store, accounts, count := s.store(req), map[string]*directory.Record{}, 0
+	store, accounts, count := s.Store(req), map[string]*directory.Record{}, 0
 	var withPath, misplaced []string // the IDs that the policy names with their own path, and with another
 	for _, text := range principals {
 		arn, ok := s.principalARN(text)

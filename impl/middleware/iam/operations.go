@@ -43,7 +43,7 @@ func (c *call) getCallerIdentity() *result {
 	if c.may("iam", "ListUsers", c.arn(&directory.Record{Name: directory.Name{Kind: directory.User, Account: c.caller.Account, Name: "*"}}).String()) {
 		out.Actions = append(out.Actions, "ListUsers")
 	}
-	if ops := middleware.Provided[Operations](c.info); ops != nil {
+	for _, ops := range middleware.AllProvided[Operations](c.info) {
 		out.Actions = append(out.Actions, slices.DeleteFunc(ops.Actions(), func(action string) bool { return !c.mayOperate(ops, action) })...)
 	}
 	return out
@@ -51,14 +51,15 @@ func (c *call) getCallerIdentity() *result {
 
 // operate runs an action that IAM and STS lack.
 func (c *call) operate() (*result, error) {
-	ops := middleware.Provided[Operations](c.info)
-	if ops == nil || !slices.Contains(ops.Actions(), c.action) {
+	all := middleware.AllProvided[Operations](c.info)
+	i := slices.IndexFunc(all, func(ops Operations) bool { return slices.Contains(ops.Actions(), c.action) })
+	if i < 0 {
 		return nil, iamapi.Errorf("NotImplemented", "apus does not implement the action %.64q. It has users, access keys, policies, roles and OIDC providers, "+
 			"but no groups, tags or passwords.", c.action)
-	} else if !c.mayOperate(ops, c.action) {
+	} else if !c.mayOperate(all[i], c.action) {
 		return nil, iamapi.Errorf("AccessDenied", "%s is not an administrator of the cluster.", c.caller.ARN())
 	}
-	out, err := ops.Run(c.ctx, c.action, c.params, c.caller.ARN())
+	out, err := all[i].Run(c.ctx, c.action, c.params, c.caller.ARN())
 	if err != nil {
 		return nil, err
 	}

@@ -30,6 +30,7 @@ type authorizer struct {
 
 	rules         *policy.Policy // the bucket policy together with the client's own; nil if there are none
 	effects       []effect.Effect
+	byPolicy      bool          // a policy has allowed them
 	newBucket     bool          // the operation needs no existing bucket, so no bucket policy can allow it
 	copySource    resourceRef   // the copy source that has been authorized
 	sourceAllowed bool          // the policies allow reading it
@@ -96,9 +97,9 @@ func (a *authorizer) authorizeExisting(op operation) (err error) {
 	if !v.Allowed() {
 		return c.refusal(v)
 	}
-	byPolicy := v.Outcome == access.ByPolicy
-	c.trusted = c.trusted || byPolicy || c.isIAM()
-	if byPolicy && c.readsKey() {
+	a.byPolicy = v.Outcome == access.ByPolicy
+	c.trusted = c.trusted || a.byPolicy || c.isIAM()
+	if a.byPolicy && c.readsKey() {
 		a.checkRead = a.deferReadGrant(c.object())
 	}
 	if c.header.Get(copySource) != "" && c.client.Method == http.MethodPut && op.action == "PutObject" {

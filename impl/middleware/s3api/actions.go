@@ -26,6 +26,7 @@ var actions = map[string]map[string][2]string{
 	"OWNERSHIP_CONTROLS":  settingActions("BucketOwnershipControls"),
 	"PUBLIC_ACCESS_BLOCK": settingActions("BucketPublicAccessBlock"),
 	"NOTIFICATION":        settingActions("BucketNotification"),
+	"EVENTS":              {"GET": {listenAction}},
 	"CORS":                settingActions("BucketCORS"),
 	"ENCRYPTION":          settingActions("EncryptionConfiguration"),
 	"LIFECYCLE":           settingActions("LifecycleConfiguration"),
@@ -37,6 +38,8 @@ var actions = map[string]map[string][2]string{
 	"POLICY_STATUS":       {"GET": {"GetBucketPolicyStatus"}},
 	"MULTI_OBJECT_DELETE": {"POST": {eachKey}},
 }
+
+const listenAction = "ListenBucketNotification"
 
 // eachKey marks an operation that needs one action per key in the request.
 const eachKey = "*"

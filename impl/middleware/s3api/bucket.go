@@ -20,8 +20,7 @@ import (
 // maxSettings limits the size of small configuration documents.
 const maxSettings = 10 << 10
 
-// bucketHandler serves CreateBucket, HeadBucket and DeleteBucket, and the location, logging and
-// notification operations.
+// bucketHandler serves CreateBucket, HeadBucket and DeleteBucket, and the location and logging operations.
 type bucketHandler struct {
 	call      *call
 	acls      *aclStore

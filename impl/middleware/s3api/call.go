@@ -16,6 +16,7 @@ import (
 	"apus/impl/middleware/s3api/signature"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/notification"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
@@ -93,6 +94,9 @@ func (c *call) request(method, container, object string) *web.Request {
 	r.SetSwift("v1", swift.Path{Account: c.account(), Container: container, Object: object})
 	if bucket, role := objectlock.BucketOf(container); role == objectlock.Parts && bucket == c.bucket {
 		objectlock.AllowPartWrite(r.Header)
+	}
+	if c.background && method == http.MethodDelete {
+		nameEvent(r, notification.Expire)
 	}
 	if origin := c.client.Header.Get("Origin"); origin != "" {
 		r.Header.Set("Origin", origin)

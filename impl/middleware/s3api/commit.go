@@ -35,6 +35,8 @@ type completion struct {
 	hasCondition bool
 	// newTimestamp is the timestamp that this request has chosen, which no earlier attempt has had.
 	newTimestamp string
+	// wroteManifest is set once this request has written the manifest, and has thus given the event.
+	wroteManifest bool
 }
 
 // lease is how long the request may take to validate the parts and write the manifest.
@@ -92,6 +94,7 @@ func (m *completion) commit() (*multipart.Record, error) {
 		return m.release(record, m.translatePartError(err), !certainlyFailed(err))
 	}
 	resp.Discard()
+	m.wroteManifest = true
 	return m.confirm(record, resp.Header)
 }
 

@@ -20,6 +20,7 @@ import (
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 
@@ -96,6 +97,9 @@ func (h *completeHandler) completeMultipartUpload() (*web.Response, error) {
 		if err == nil && record.State == multipart.Completed {
 			err = m.finish()
 		}
+		if err == nil && !m.wroteManifest {
+			err = c.reportCompletion(u, record, etag)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -122,7 +126,24 @@ func (h *completeHandler) repeatCompleted(u *upload, etag string) (*web.Response
 	case !exists:
 		return nil, u.noSuchUpload()
 	}
+	if err := c.reportCompletion(u, u.record, etag); err != nil {
+		return nil, err
+	}
 	return h.completedResponse(u, u.record, etag)
+}
+
+// reportCompletion gives the event for an upload that is acknowledged although another request has written its manifest. That one
+// may have failed before its event was queued.
+func (c *call) reportCompletion(u *upload, record *multipart.Record, etag string) error {
+	notifier := c.notifier()
+	if notifier == nil || !record.Acknowledges(etag) {
+		return nil
+	}
+	r := c.request(http.MethodPut, c.bucket, c.key)
+	if resp := notifier.Completed(c.ctx, r, u.Object(), record.Version, etag); resp != nil {
+		return c.translateError(r, u.Object(), resp)
+	}
+	return nil
 }
 
 // prepareCompletion checks what can be checked before the upload is claimed.
@@ -254,6 +275,7 @@ func (h *completeHandler) parsePartList(u *upload) (pieces []manifestPart, etag 
 func (h *completeHandler) manifestRequest(u *upload, length int, etag string) (*web.Request, error) {
 	c := h.call
 	r := c.request(http.MethodPut, c.bucket, c.key)
+	nameEvent(r, notification.Complete)
 	r.SetQuery(url.Values{"multipart-manifest": {"put"}})
 	r.ContentLength = int64(length)
 	header := r.Header

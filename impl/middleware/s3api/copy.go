@@ -16,6 +16,7 @@ import (
 	"apus/impl/middleware/s3api/tags"
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
+	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 
@@ -260,6 +261,7 @@ func (h *objectHandler) copyObject() (*web.Response, error) {
 			"without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}
 	r := c.request(http.MethodPut, c.bucket, c.key)
+	nameEvent(r, notification.Copy)
 	var inherited http.Header
 	if replaced {
 		c.setObjectHeaders(r)

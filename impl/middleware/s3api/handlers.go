@@ -40,6 +40,7 @@ type handlers struct {
 	listingHandler
 	lockHandler
 	multipartHandler
+	notificationHandler
 	objectHandler
 	ownershipHandler
 	policyHandler
@@ -64,6 +65,7 @@ func newHandlers(c *call) *handlers {
 		versions: &h.versioningHandler, metadata: &h.metadata,
 	}
 	h.lifecycleHandler = lifecycleHandler{call: c, config: &h.config}
+	h.notificationHandler = notificationHandler{call: c, config: &h.config, auth: &h.auth}
 	h.encryptionHandler = encryptionHandler{call: c}
 	h.corsHandler = corsHandler{call: c, config: &h.config}
 	h.aclHandler = aclHandler{call: c, acls: &h.acls, versions: &h.versioningHandler}

@@ -1,44 +1,216 @@
 package s3api
 
 import (
+	"cmp"
+	"crypto/rand"
 	"encoding/xml"
 	"net/http"
+	"slices"
+	"strings"
 
+	"apus/impl/middleware/events"
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/swift"
+	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 
-// maxNotification limits the size of a notification configuration.
-const maxNotification = 64 << 10
+const (
+	// maxNotification limits the size of a notification configuration.
+	maxNotification = 64 << 10
+	// maxRules is Amazon's limit on the rules of a bucket.
+	maxRules = 100
+	// maxRuleField limits the ID, ARN, prefix and suffix of a rule.
+	maxRuleField = 1024
+)
+
+// notificationHandler serves the notification operations. Package events applies the rules.
+type notificationHandler struct {
+	call   *call
+	config *bucketConfig
+	auth   *authorizer
+}
 
 type notificationConfiguration struct {
-	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ NotificationConfiguration"`
+	XMLName   xml.Name      `xml:"http://s3.amazonaws.com/doc/2006-03-01/ NotificationConfiguration"`
+	Topics    []ruleElement `xml:"TopicConfiguration"`
+	Queues    []ruleElement `xml:"QueueConfiguration"`
+	Functions []ruleElement `xml:"CloudFunctionConfiguration"`
 }
 
-// getBucketNotification reports that event notifications are disabled.
-func (h *bucketHandler) getBucketNotification() (*web.Response, error) {
-	if err := h.call.checkBucket(); err != nil {
-		return nil, err
-	}
-	return xmlResponse(notificationConfiguration{})
+type ruleElement struct {
+	ID                          string   `xml:"Id"`
+	Topic, Queue, CloudFunction string   `xml:",omitempty"`
+	Events                      []string `xml:"Event"`
+	Filter                      *filterElement
 }
 
-// putBucketNotification accepts only the empty configuration, which disables notifications.
-func (h *bucketHandler) putBucketNotification() (*web.Response, error) {
-	if err := h.call.checkBucket(); err != nil {
-		return nil, err
+type filterElement struct {
+	Rules []filterRule `xml:"S3Key>FilterRule"`
+}
+
+type filterRule struct{ Name, Value string }
+
+func (h *notificationHandler) getBucketNotification() (*web.Response, error) {
+	text, err := h.config.readSetting(events.RulesSysmeta)
+	var rules []notification.Rule
+	if err == nil && text != "" {
+		err = decodeSetting(text, &rules)
 	}
-	text, err := h.call.readDocument(maxNotification)
 	if err != nil {
 		return nil, err
 	}
+	var doc notificationConfiguration
+	for _, r := range rules {
+		e := ruleElement{ID: r.ID, Events: r.Events}
+		names := [...]string{"Prefix", "Suffix"}
+		if r.IsMinIO() {
+			names = [...]string{"prefix", "suffix"}
+		}
+		if filters := slices.DeleteFunc([]filterRule{{names[0], r.Prefix}, {names[1], r.Suffix}}, func(f filterRule) bool { return f.Value == "" }); len(filters) > 0 {
+			e.Filter = &filterElement{filters}
+		}
+		list, arn := &doc.Queues, &e.Queue
+		switch r.Kind {
+		case "Topic":
+			list, arn = &doc.Topics, &e.Topic
+		case "CloudFunction":
+			list, arn = &doc.Functions, &e.CloudFunction
+		}
+		*arn = r.ARN
+		*list = append(*list, e)
+	}
+	return xmlResponse(doc)
+}
+
+func (h *notificationHandler) putBucketNotification() (*web.Response, error) {
+	c := h.call
+	if err := c.checkBucket(); err != nil {
+		return nil, err
+	}
+	text, err := c.readDocument(maxNotification)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := parseRules(text)
+	if err != nil {
+		return nil, err
+	} else if len(rules) == 0 {
+		return h.config.writeSetting(events.RulesSysmeta, "", http.StatusOK)
+	} else if !c.notifier().Enabled() {
+		return nil, errNoNotifications()
+	}
+	targets := map[string]string{}
+	for i := range rules {
+		r := &rules[i]
+		if targets[r.ARN] == "" {
+			if targets[r.ARN], err = c.notifier().Resolve(c.ctx, c.account(), r.ARN); err != nil {
+				c.client.Meta.Log.Error("cannot read the record of a target", "err", err)
+				return nil, s3err.ServiceUnavailable.New()
+			}
+		}
+		if r.Target, r.Region = targets[r.ARN], c.signing.Region; r.Target == "" {
+			return nil, s3err.Argument(r.Kind, r.ARN, "Unable to validate the following destination configurations: this account has no target with that ARN. "+
+				"An administrator registers one with: apus target add")
+		}
+	}
+	return h.config.writeSetting(events.RulesSysmeta, encodeSetting(rules), http.StatusOK)
+}
+
+func errNoNotifications() error {
+	return s3err.NotImplemented.WithMessage("Event notifications need the iam filter in this proxy's pipeline.")
+}
+
+// parseRules parses a notification configuration.
+func parseRules(text []byte) (rules []notification.Rule, err error) {
 	doc, err := document.Parse(text, "NotificationConfiguration")
-	if err != nil {
+	switch {
+	case err != nil:
 		return nil, err
+	case doc.Child("EventBridgeConfiguration") != nil:
+		return nil, s3err.NotImplemented.WithMessage("EventBridge is not supported; name a target in a QueueConfiguration.")
+	case !doc.Only("QueueConfiguration", "TopicConfiguration", "CloudFunctionConfiguration"):
+		return nil, s3err.MalformedXML.New()
+	case len(doc.Children) > maxRules:
+		return nil, s3err.InvalidArgument.WithMessage("The configuration has %d rules, and the limit is %d.", len(doc.Children), maxRules)
 	}
-	if len(doc.Children) > 0 {
-		return nil, s3err.NotImplemented.WithMessage("Event notifications are not supported. The configuration must be empty.")
+	for _, e := range doc.Children {
+		r, err := parseRule(e)
+		if err != nil {
+			return nil, err
+		}
+		for _, earlier := range rules {
+			// MinIO lets several targets have the same events, and Amazon does not.
+			if mayOverlap := r.IsMinIO() && earlier.IsMinIO() && r.ARN != earlier.ARN; !mayOverlap && r.Overlaps(&earlier) {
+				return nil, s3err.InvalidArgument.WithMessage("Configurations overlap. Two rules for the same event type need prefixes or suffixes that no key has both of.")
+			} else if r.ID == earlier.ID {
+				return nil, s3err.Argument("Id", r.ID, "Each rule needs an ID of its own.")
+			}
+		}
+		rules = append(rules, r)
 	}
-	return web.Empty(http.StatusOK), nil
+	return rules, nil
+}
+
+func parseRule(e *document.Element) (r notification.Rule, err error) {
+	r.Kind = strings.TrimSuffix(e.Name, "Configuration")
+	r.ID, r.ARN = cmp.Or(e.TrimmedValue("Id"), rand.Text()), e.TrimmedValue(r.Kind)
+	if !e.Only("Id", "Event", "Filter", r.Kind) || e.Child(r.Kind) == nil || e.All("Event") == nil {
+		return r, s3err.MalformedXML.New()
+	}
+	for _, event := range e.All("Event") {
+		r.Events = append(r.Events, strings.TrimSpace(event.Text))
+	}
+	if filter := e.Child("Filter"); filter != nil {
+		if err := parseFilter(filter, &r); err != nil {
+			return r, err
+		}
+	}
+	if notification.TargetNames(r.ARN) == nil {
+		return r, s3err.Argument(r.Kind, r.ARN[:min(len(r.ARN), maxRuleField)], "The ARN is invalid. Use arn:aws:sqs:REGION:ACCOUNT:TARGET or arn:minio:sqs::TARGET:TYPE.")
+	}
+	return r, checkRule(&r)
+}
+
+func parseFilter(filter *document.Element, r *notification.Rule) error {
+	key := filter.Child("S3Key")
+	if !filter.Only("S3Key") || key != nil && !key.Only("FilterRule") {
+		return s3err.MalformedXML.New()
+	} else if key == nil {
+		return nil
+	}
+	fields := map[string]*string{"prefix": &r.Prefix, "suffix": &r.Suffix}
+	for _, rule := range key.Children {
+		name := strings.ToLower(rule.TrimmedValue("Name"))
+		if fields[name] == nil {
+			return s3err.Argument("FilterRule.Name", name, "A filter can have one rule named prefix, and one named suffix.")
+		}
+		*fields[name], _ = rule.Value("Value")
+		delete(fields, name)
+	}
+	return nil
+}
+
+// checkRule refuses a rule with events that apus never sends. MinIO's clients ask for reads by default, so they may name those beside others.
+func checkRule(r *notification.Rule) error {
+	if max(len(r.ID), len(r.ARN), len(r.Prefix), len(r.Suffix)) > maxRuleField || len(r.Events) > maxRules {
+		return s3err.InvalidArgument.WithMessage("The ID, ARN, prefix and suffix of a rule can have %d bytes each, and it can have %d events.", maxRuleField, maxRules)
+	}
+	isSent := func(pattern string) bool {
+		return strings.HasPrefix(pattern, "s3:") && slices.ContainsFunc(notification.Names(), func(n notification.Name) bool { return n.In(pattern) })
+	}
+	for _, pattern := range r.Events {
+		isRead := strings.HasPrefix(pattern, "s3:ObjectAccessed:") && (r.IsMinIO() || r.ARN == "") && slices.ContainsFunc(r.Events, isSent)
+		if !isSent(pattern) && !isRead {
+			return s3err.Argument("Event", pattern[:min(len(pattern), maxRuleField)], "The event is not supported for notifications. "+
+				"Use s3:ObjectCreated:*, s3:ObjectRemoved:*, s3:ObjectTagging:*, s3:LifecycleExpiration:* or one of their events.")
+		}
+	}
+	return nil
+}
+
+// nameEvent tells package events which event a sub-request gives.
+func nameEvent(r *web.Request, name notification.Name) {
+	r.Header.Set(swift.BackendEvent, string(name))
 }

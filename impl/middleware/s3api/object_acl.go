@@ -8,6 +8,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/middleware/copy"
+	"apus/impl/middleware/events"
 	"apus/impl/middleware/s3api/grants"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
@@ -81,6 +82,7 @@ func (h *aclHandler) copyOntoItself(list *grants.List) error {
 		return s3err.TooLarge(src.ContentLength, c.limits.MaxFileSize)
 	}
 	r := c.request(http.MethodPut, c.bucket, c.key)
+	nameEvent(r, events.None)
 	r.SetQuery(url.Values{"multipart-manifest": {"get"}})
 	r.Header.Set(objectGrants, list.Encode())
 	r.Header.Set("X-Timestamp", versioning.RewriteTimestamp(metaupdate.DataTimestamp(src.Header), c.clock.Now()).Internal())

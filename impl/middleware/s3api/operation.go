@@ -98,6 +98,9 @@ var subresources = []resource{
 		"GET": {run: (*handlers).getBucketNotification, permission: permOwner},
 		"PUT": {run: (*handlers).putBucketNotification, permission: permOwner},
 	}},
+	{"events", "EVENTS", map[string]operation{
+		"GET": {run: (*handlers).listenBucketNotification, permission: permOwner},
+	}},
 	{"cors", "CORS", map[string]operation{
 		"GET":    {run: (*handlers).getBucketCORS, permission: permOwner},
 		"PUT":    {run: (*handlers).putBucketCORS, permission: permOwner},
@@ -201,7 +204,9 @@ func (c *call) resource() (resource, error) {
 	if c.key != "" && c.query.Has("encryption") { // UpdateObjectEncryption
 		return resource{}, notImplemented("encryption")
 	}
-	if c.bucket == "" {
+	if c.bucket == "" && c.query.Has("events") {
+		return resource{}, s3err.NotImplemented.WithMessage("apus does not stream the events of all buckets. Listen to each bucket.")
+	} else if c.bucket == "" {
 		return serviceResource, nil
 	}
 	part := c.query.Has("partNumber")
@@ -213,7 +218,8 @@ func (c *call) resource() (resource, error) {
 		return resource{}, s3err.Argument("ResourceType", "partNumber", "Unexpected query string parameter")
 	}
 	for _, r := range subresources {
-		if c.query.Has(r.param) && !(part && r.param == "uploadId" && reads) {
+		isPlainRead := part && r.param == "uploadId" && reads || r.param == "events" && c.key != ""
+		if c.query.Has(r.param) && !isPlainRead {
 			return r, nil
 		}
 	}

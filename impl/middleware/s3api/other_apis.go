@@ -61,7 +61,6 @@ var minioExtensions = []struct {
 	onKey         bool   // the request addresses a key
 	message       string
 }{
-	{param: "events", message: "apus does not implement MinIO's event stream. List the bucket periodically, or read the proxy's access log."},
 	{param: "replication-check", message: noReplicas},
 	{param: "replication-metrics", message: noReplicas},
 	{param: "replication-reset", message: noReplicas},

@@ -17,6 +17,7 @@ import (
 	"apus/impl/middleware/s3api/signature"
 	"apus/impl/middleware/s3api/tags"
 	"apus/impl/swift"
+	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 
@@ -148,6 +149,7 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 		return nil, s3Err
 	}
 	r := c.request(http.MethodPut, c.bucket, c.key)
+	nameEvent(r, notification.Post)
 	c.setObjectHeaders(r)
 	setDefaultContentType(r)
 	if err := h.writer.setWriteOptions(r); err != nil {

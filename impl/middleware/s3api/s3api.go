@@ -13,6 +13,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/middleware"
 	"apus/impl/middleware/access"
+	"apus/impl/middleware/events"
 	"apus/impl/middleware/iam"
 	"apus/impl/middleware/keymaster"
 	storagepolicy "apus/impl/policy"
@@ -35,6 +36,8 @@ type filter struct {
 	capabilities func() map[string]any
 	// iam returns the service of the iam filter, or nil if the pipeline has none.
 	iam func() *iam.Service
+	// notifier returns the service of package events, or nil if the pipeline has none.
+	notifier func() *events.Service
 	// encrypts is set if a later filter encrypts all new data.
 	encrypts bool
 	// activeSecretID returns the ID of the root secret with which it does so.
@@ -67,7 +70,8 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	f := filter{
 		settings: s, clock: env.Host.Clock, events: env.Events, limits: &env.Swift.Limits, policies: policies, encrypts: env.Info.Encrypts(),
 		capabilities: sync.OnceValue(env.Info.Public), parsed: &parsedSettings{}, largeDeletes: make(admission, documentSlots), refusals: &pacer{},
-		iam: func() *iam.Service { return middleware.Provided[*iam.Service](env.Info) },
+		iam:      func() *iam.Service { return middleware.Provided[*iam.Service](env.Info) },
+		notifier: func() *events.Service { return middleware.Provided[*events.Service](env.Info) },
 		activeSecretID: func() string { // a keymaster may be built after this filter
 			keys, _ := env.Info.Admin()[keymaster.InfoSection].(keymaster.Info)
 			return keys.Active

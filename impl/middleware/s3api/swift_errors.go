@@ -8,6 +8,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/lib/quorum"
+	"apus/impl/middleware/events"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/swift"
@@ -70,6 +71,8 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 	case http.StatusServiceUnavailable:
 		if resp.Header.Get(quorum.SupersededHeader) != "" {
 			return s3err.ServiceUnavailable.WithReason(supersededReason)
+		} else if resp.Header[events.RefusalHeader] != nil {
+			return s3err.ServiceUnavailable.WithReason("events").WithMessage("%s", text)
 		}
 		return s3err.ServiceUnavailable.New()
 	case http.StatusTooManyRequests, statusRateLimited:

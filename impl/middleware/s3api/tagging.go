@@ -5,9 +5,12 @@ import (
 	"net/url"
 	"strconv"
 
+	"apus/impl/middleware/events"
 	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/s3api/tags"
+	"apus/impl/swift"
+	"apus/impl/swift/notification"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
@@ -86,7 +89,15 @@ func (h *taggingHandler) setTags(list tags.List, status int) (*web.Response, err
 	if h.call.key == "" {
 		return h.config.writeSetting(containerTags, list.Encode(), status)
 	}
-	version, err := h.metadata.update(objectTags, func(post, _ http.Header) error { return chunks.Set(post, objectTags, list.Encode()) })
+	event := notification.PutTagging
+	if h.call.client.Method == http.MethodDelete {
+		event = notification.DeleteTagging
+	}
+	version, err := h.metadata.update(objectTags, func(post, object http.Header) error {
+		post.Set(swift.BackendEvent, string(event))
+		post.Set(events.VersionHeader, object.Get("X-Object-Version-Id"))
+		return chunks.Set(post, objectTags, list.Encode())
+	})
 	if err != nil {
 		return nil, err
 	}

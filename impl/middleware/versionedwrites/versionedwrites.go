@@ -1,7 +1,8 @@
 // Package versionedwrites is the versioned_writes filter, which preserves overwritten and
 // deleted objects. It chains two filters, one for each kind of versioning: first package
 // legacy (X-Versions-Location and X-History-Location), then package versioning
-// (X-Versions-Enabled). A container uses at most one kind.
+// (X-Versions-Enabled). A container uses at most one kind. Package events precedes both, because every
+// proxy has this filter, and the writes that reach it are still those of clients.
 package versionedwrites
 
 import (
@@ -9,6 +10,7 @@ import (
 
 	"apus/impl/config"
 	"apus/impl/middleware"
+	"apus/impl/middleware/events"
 	"apus/impl/middleware/versionedwrites/legacy"
 	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/swift"
@@ -30,10 +32,10 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	case text != "":
 		mode = legacy.Forbidden
 	}
-	legacyFilter := legacy.New(env, mode)
+	eventsFilter, legacyFilter := events.New(env), legacy.New(env, mode)
 	if !opts.Bool("allow_object_versioning", false) {
 		settings := versioning.NewSettings(env)
-		return func(next web.Handler) web.Handler { return legacyFilter(settings(next)) }, nil
+		return func(next web.Handler) web.Handler { return eventsFilter(legacyFilter(settings(next))) }, nil
 	}
 	if env.Info.Public()["symlink"] == nil {
 		return nil, swift.E("versionedwrites.New", "", swift.Invalid, errors.New(
@@ -41,5 +43,5 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	env.Info.Register("object_versioning", map[string]any{})
 	versioningFilter := versioning.New(env)
-	return func(next web.Handler) web.Handler { return legacyFilter(versioningFilter(next)) }, nil
+	return func(next web.Handler) web.Handler { return eventsFilter(legacyFilter(versioningFilter(next))) }, nil
 }

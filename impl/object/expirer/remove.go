@@ -11,6 +11,7 @@ import (
 	"apus/impl/lib/quorum"
 	"apus/impl/rare"
 	"apus/impl/swift"
+	"apus/impl/swift/notification"
 )
 
 var (
@@ -40,7 +41,7 @@ func (p *pass) remove(ctx context.Context, t task) error {
 				return err
 			}
 			err = p.delete(ctx, t, stamp, http.Header{
-				"X-If-Delete-At": {t.at.Normal()}, swift.BackendCleanExpiringObjectQueue: {"no"},
+				"X-If-Delete-At": {t.at.Normal()}, swift.BackendCleanExpiringObjectQueue: {"no"}, swift.BackendEvent: {string(notification.Expire)},
 			}, nil)
 			if err == nil { // a newer row belongs to an upload that has survived the tombstone
 				return p.pop(ctx, t, stamp)

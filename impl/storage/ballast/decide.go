@@ -63,9 +63,9 @@ func PriorityOf(h http.Header) Priority {
 	return Upload
 }
 
-// DatabasePriorityOf is PriorityOf for account and container servers, which also store the intents that deletions need.
+// DatabasePriorityOf is PriorityOf for account and container servers, which also store the queues that deletions need.
 func DatabasePriorityOf(h http.Header, account string) Priority {
-	if account == swift.RecordsAccount {
+	if swift.HoldsQueues(account) {
 		return Freeing
 	}
 	return PriorityOf(h)

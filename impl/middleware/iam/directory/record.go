@@ -11,6 +11,7 @@
 //	account/<Swift account>
 //	<user, role, policy or oidc-provider>/<Swift account>/<epoch>/<name in lower case>
 //	key/<access key>
+//	target/<name>
 //
 // Its body is a Record in JSON, sealed by a [Keyring] together with the object's name. A deleted record stays, marked as such, so that a
 // deletion can be confirmed like any other change. Deleting an account increases its epoch, which deletes all that it had.
@@ -36,6 +37,7 @@ const (
 	Policy   Kind = "policy"
 	Provider Kind = "oidc-provider"
 	Key      Kind = "key"
+	Target   Kind = "target" // of event notifications (format version 14)
 )
 
 // Name identifies a record.
@@ -49,8 +51,8 @@ type Name struct {
 // String returns the name of the record's object.
 func (n Name) String() string {
 	switch n.Kind {
-	case Key:
-		return "key/" + n.Name
+	case Key, Target:
+		return string(n.Kind) + "/" + n.Name
 	case Account:
 		return "account/" + url.PathEscape(n.Account)
 	}
@@ -76,7 +78,7 @@ type Record struct {
 	Keys     []AccessKey       `json:"keys,omitempty"`
 	Inline   map[string]string `json:"inline,omitempty"` // policies by name
 	Attached []Attachment      `json:"attached,omitempty"`
-	// Document is a managed policy, the trust policy of a role, or the URL of a provider.
+	// Document is a managed policy, the trust policy of a role, the URL of a provider, or the settings of a target.
 	Document string `json:"document,omitempty"`
 	// Trusted holds the IDs of the principals that a trust policy named when it was stored, and "<Swift account>/<epoch>" for accounts.
 	Trusted     []string `json:"trusted,omitempty"`

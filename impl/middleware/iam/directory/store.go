@@ -17,6 +17,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/host"
 	"apus/impl/lib/panics"
+	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -63,10 +64,6 @@ func (s Store) request(method, object string) *web.Request {
 	return r
 }
 
-func unexpected(req *web.Request, resp *web.Response) error {
-	return fmt.Errorf("%s %q: status %d", req.Method, req.Path, resp.Status)
-}
-
 // stored is a record as it was read.
 type stored struct {
 	Record
@@ -93,7 +90,7 @@ func (s Store) read(ctx context.Context, object string) (r stored, err error) {
 	case resp.Status == http.StatusNotFound:
 		return r, nil
 	case !resp.OK():
-		return r, unexpected(req, resp)
+		return r, rows.Unexpected(req, resp)
 	case err != nil:
 		return r, err
 	}
@@ -229,7 +226,7 @@ func (s Store) writeIfUnchanged(ctx context.Context, req *web.Request, old store
 	case http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed:
 		return at, errConflict
 	}
-	return at, unexpected(req, resp)
+	return at, rows.Unexpected(req, resp)
 }
 
 func (s Store) putRequest(object string, r *Record) *web.Request {
@@ -251,7 +248,7 @@ func (s Store) InsertKey(ctx context.Context, r *Record) error {
 	req := s.putRequest(object, r)
 	resp := s.Proxy.Serve(ctx, req)
 	if resp.Discard(); !resp.OK() {
-		return unexpected(req, resp)
+		return rows.Unexpected(req, resp)
 	}
 	found, err := s.read(ctx, object)
 	if err == nil && found.Holder != r.Holder {
@@ -262,19 +259,8 @@ func (s Store) InsertKey(ctx context.Context, r *Record) error {
 
 // putRow sends a row to a quorum of the container's servers, which create the container if necessary.
 func (s Store) putRow(ctx context.Context, object string, at swift.Timestamp, deleted bool) error {
-	body, _ := json.Marshal([]map[string]any{{ // strings and integers cannot fail
-		"name": object, "created_at": at.Internal(), "deleted": map[bool]int{true: 1}[deleted],
-		"size": 0, "content_type": "application/octet-stream", "etag": swift.EmptyMD5, "storage_policy_index": 0,
-	}})
-	req := s.request("UPDATE", "")
-	req.Body, req.ContentLength = bytes.NewReader(body), int64(len(body))
-	req.Header.Set("Content-Type", "application/json")
-	req.Header.Set(swift.BackendAllowPrivateMethods, "true")
-	resp := s.Proxy.Serve(ctx, req)
-	if resp.Discard(); !resp.OK() {
-		return unexpected(req, resp)
-	}
-	return nil
+	q := rows.Queue{Proxy: s.Proxy, NewRequest: s.Request, Path: swift.Path{Account: swift.IdentitiesAccount, Container: s.Container}}
+	return q.Store(ctx, rows.Row{Name: object, At: at, Value: "application/octet-stream", Deleted: deleted})
 }
 
 // List returns those that exist of the next limit records after marker, among all of like's kind and account.
@@ -287,25 +273,25 @@ func (s Store) List(ctx context.Context, like Name, marker string, limit int) (r
 	info.RequireMajority(req)
 	resp := s.Proxy.Serve(ctx, req)
 	body, err := resp.ReadAll(maxBody)
-	var rows []struct{ Name string }
+	var listed []struct{ Name string }
 	switch {
 	case resp.Status == http.StatusNotFound, resp.Status == http.StatusNoContent:
 		return nil, "", nil
 	case !resp.OK():
-		return nil, "", unexpected(req, resp)
+		return nil, "", rows.Unexpected(req, resp)
 	case err == nil:
-		err = json.Unmarshal(body, &rows)
+		err = json.Unmarshal(body, &listed)
 	}
 	if err != nil {
 		return nil, "", err
 	}
-	if len(rows) > limit {
-		rows, next = rows[:limit], rows[limit-1].Name[len(prefix):]
+	if len(listed) > limit {
+		listed, next = listed[:limit], listed[limit-1].Name[len(prefix):]
 	}
-	records = make([]*Record, len(rows))
+	records = make([]*Record, len(listed))
 	var g panics.Group
 	g.SetLimit(concurrentReads)
-	for i, row := range rows {
+	for i, row := range listed {
 		g.Go(func() error {
 			r, err := s.read(ctx, row.Name)
 			records[i] = &r.Record

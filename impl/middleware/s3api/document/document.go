@@ -166,6 +166,7 @@ func (b *builder) addText(text []byte) bool {
 
 // repeatable holds the elements that may occur several times in their parent.
 var repeatable = map[string]bool{
+	"QueueConfiguration": true, "TopicConfiguration": true, "CloudFunctionConfiguration": true, "Event": true, "FilterRule": true,
 	"AllowedHeader": true, "AllowedMethod": true, "AllowedOrigin": true, "CORSRule": true, "ExposeHeader": true, "Grant": true,
 	"NoncurrentVersionTransition": true, "Object": true, "Part": true, "Rule": true, "Tag": true, "Transition": true,
 }

@@ -16,8 +16,8 @@ func (e *Error) ExplainUnavailable(f web.Failure) {
 	switch e.Reason {
 	case "clock_behind", "mpu_clock_skew":
 		codes, sentences = "clock", "The last write is dated ahead of this proxy's clock."
-	case "iam":
-		codes, sentences = "iam", e.Message
+	case "iam", "events":
+		codes, sentences = e.Reason, e.Message
 	case "timeout":
 		if f == 0 {
 			codes, sentences = "timeout", "The operation took too long."

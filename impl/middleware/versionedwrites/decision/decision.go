@@ -151,6 +151,8 @@ type Outcome struct {
 	Null, Marker bool
 	// Current is the ID of the version that a Remove leaves current, or zero.
 	Current swift.Timestamp
+	// Written is the timestamp of the key's link, plain object or tombstone after the effects. If the verdict is Outdated, it is the operation's.
+	Written swift.Timestamp
 	Effects []Effect
 }
 
@@ -221,5 +223,6 @@ func Decide(k Key, op Op, now time.Time) Outcome {
 		p.out.Effects = nil
 	}
 	p.assertEffects()
+	p.out.Written = p.written()
 	return p.out
 }

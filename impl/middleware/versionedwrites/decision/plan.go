@@ -174,3 +174,17 @@ func expiringAfter(h http.Header, at swift.Timestamp) Header {
 	}
 	return Header(h)
 }
+
+// written returns Outcome.Written.
+func (p *plan) written() swift.Timestamp {
+	at := p.cur.Written
+	if p.out.Verdict == Outdated {
+		at = p.Timestamp
+	}
+	for _, e := range p.out.Effects {
+		if e.Target.IsZero() && (e.Action == Link || e.Action == Erase || e.Action == Copy) {
+			at = e.At
+		}
+	}
+	return at
+}

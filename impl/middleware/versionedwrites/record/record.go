@@ -103,6 +103,7 @@ import (
 	"apus/impl/lib/groupcommit"
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/decision"
+	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -112,7 +113,7 @@ const (
 	lastHeader    = "X-Object-Sysmeta-Versions-Last"
 	// maxHistory is how many commits may follow one whose outcome its proxy has yet to learn.
 	maxHistory = 32
-	maxBody    = 64 << 20 // of a record, and of a page of intents
+	maxBody    = 64 << 20 // of a record
 	// maxSkew is how far a proxy's clock may be behind. A record that was written after a read is therefore dated after the read minus maxSkew.
 	maxSkew = 2 * quorum.MaxLead
 )
@@ -136,22 +137,6 @@ type Store struct {
 	Clock      host.Clock
 	// Intents is shared by the stores of a proxy.
 	Intents *groupcommit.Batcher[Intent]
-}
-
-// StatusError is an unexpected response. Repeating the operation may succeed.
-type StatusError struct {
-	Method string
-	Path   string
-	Status int
-}
-
-func (e *StatusError) Error() string {
-	return fmt.Sprintf("%s %q: status %d", e.Method, e.Path, e.Status)
-}
-
-// Unexpected returns the error for a response that its request must not get.
-func Unexpected(req *web.Request, resp *web.Response) error {
-	return &StatusError{req.Method, req.Path, resp.Status}
 }
 
 // record is the state of a record, without its effects.
@@ -199,7 +184,7 @@ func (s *Store) load(ctx context.Context, of Subject) (*record, error) {
 		r.history = []string{"@" + r.at.Normal()}
 		return r, nil
 	case !r.exists:
-		return nil, Unexpected(req, resp)
+		return nil, rows.Unexpected(req, resp)
 	}
 	if r.history = strings.Fields(resp.Header.Get(historyHeader)); len(r.history) == 0 {
 		return nil, fmt.Errorf("the record %s has no history", req.Path)
@@ -226,7 +211,7 @@ func (s *Store) effects(ctx context.Context, of Subject, r *record) (effects []d
 	body, err := resp.ReadAll(maxBody)
 	switch {
 	case !resp.OK() && resp.Status != http.StatusNotFound:
-		return nil, Unexpected(req, resp)
+		return nil, rows.Unexpected(req, resp)
 	case resp.Header.Get(swift.BackendTimestamp) != r.at.Internal():
 		return nil, errConflict
 	case err != nil:
@@ -275,9 +260,9 @@ func (s *Store) swap(ctx context.Context, of Subject, base *record, token, reser
 	case http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed:
 		return nil, errConflict
 	case http.StatusInsufficientStorage:
-		return nil, Unexpected(req, resp)
+		return nil, rows.Unexpected(req, resp)
 	}
-	return nil, fmt.Errorf("%w: %w", errUnknown, Unexpected(req, resp))
+	return nil, fmt.Errorf("%w: %w", errUnknown, rows.Unexpected(req, resp))
 }
 
 // retire deletes a record whose effects have been applied. The tombstone has the record's ticks, and so loses to any later record.
@@ -290,7 +275,7 @@ func (s *Store) retire(ctx context.Context, of Subject, r *record) error {
 	req.Header.Set("X-Timestamp", at.Internal())
 	resp := s.Proxy.Serve(ctx, req)
 	if resp.Discard(); !resp.OK() && resp.Status != http.StatusNotFound && resp.Status != http.StatusConflict {
-		return Unexpected(req, resp)
+		return rows.Unexpected(req, resp)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"apus/impl/lib/groupcommit"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/versionedwrites/decision"
+	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -97,18 +98,24 @@ func (c *cluster) serve(req *web.Request) *web.Response {
 }
 
 func (c *cluster) serveQueue(req *web.Request, body []byte) *web.Response {
-	var rows []row
-	_ = json.Unmarshal(body, &rows) // a listing has no body
-	for _, r := range rows {
+	type row struct {
+		Name     string
+		Deleted  int
+		Modified string `json:"last_modified"`
+	}
+	var list []row
+	_ = json.Unmarshal(body, &list) // a listing has no body
+	for _, r := range list {
 		c.intents[r.Name] = r.Deleted == 0
 	}
-	rows = nil
+	list = nil
 	for _, name := range slices.Sorted(maps.Keys(c.intents)) {
 		if c.intents[name] && name > req.Query().Get("marker") && name < req.Query().Get("end_marker") {
-			rows = append(rows, row{Name: name})
+			i, _ := parseIntent(name)
+			list = append(list, row{Name: name, Modified: i.queued.ISO()})
 		}
 	}
-	text, _ := json.Marshal(rows) // cannot fail
+	text, _ := json.Marshal(list) // cannot fail
 	return web.Text(http.StatusOK, string(text), "application/json")
 }
 
@@ -120,7 +127,7 @@ func (c *cluster) Apply(_ context.Context, e decision.Effect) error {
 	}
 	if e.Method == "shared" { // another transaction has written the other nodes
 		c.items[e.At.Ticks()] = "s"
-		return &StatusError{http.MethodPut, "item", http.StatusServiceUnavailable}
+		return &rows.StatusError{Method: http.MethodPut, Path: "item", Status: http.StatusServiceUnavailable}
 	}
 	stored := e.Action == decision.List || c.step(func() { c.items[e.At.Ticks()] = e.Method })
 	if !stored || !c.step(func() { c.listed[e.At.Ticks()] = true }) {

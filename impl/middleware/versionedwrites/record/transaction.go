@@ -13,6 +13,7 @@ import (
 	"apus/impl/assert"
 	"apus/impl/host"
 	"apus/impl/middleware/versionedwrites/decision"
+	"apus/impl/queue/rows"
 	"apus/impl/swift"
 )
 
@@ -175,7 +176,7 @@ func (t *Transaction) apply(ctx context.Context, r *record, effects []decision.E
 // applyOne applies an effect. Two transactions that do so at once can each get too few nodes, although together they reach all.
 func (t *Transaction) applyOne(ctx context.Context, e decision.Effect) error {
 	err := t.applier.Apply(ctx, e)
-	if refused := (*StatusError)(nil); !errors.As(err, &refused) || errors.Is(err, ErrVoid) || !e.HasRow() {
+	if refused := (*rows.StatusError)(nil); !errors.As(err, &refused) || errors.Is(err, ErrVoid) || !e.HasRow() {
 		return err
 	}
 	if applied, _ := t.applier.Applied(ctx, e); !applied || e.Action == decision.List { // the first error says more

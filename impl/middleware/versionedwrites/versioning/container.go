@@ -10,7 +10,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/db/merge"
 	"apus/impl/middleware/versionedwrites/archive"
-	"apus/impl/middleware/versionedwrites/record"
+	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -325,7 +325,7 @@ func (f *filter) firstRows(ctx context.Context, req *web.Request, path swift.Pat
 	case resp.Status == http.StatusNotFound:
 		return nil, nil
 	case !resp.OK() || err != nil || !ok:
-		return nil, record.Unexpected(list, resp)
+		return nil, rows.Unexpected(list, resp)
 	}
 	return entries, nil
 }

@@ -276,7 +276,7 @@ func (s *strongRequest) deleted(out decision.Outcome) *web.Response {
 	resp := s.respond(map[decision.Verdict]int{
 		decision.Done: http.StatusNoContent, decision.Absent: http.StatusNotFound, decision.Outdated: http.StatusConflict,
 	}[out.Verdict])
-	if out.Marker {
+	if resp.Header.Set(swift.BackendWritten, out.Written.Internal()); out.Marker {
 		resp.Header.Set(swift.BackendContentType, archive.DeleteMarker)
 	}
 	return resp
@@ -357,10 +357,12 @@ func (s *strongRequest) restore(ctx context.Context, op decision.Op) (resp *web.
 
 // created returns the response to a PUT.
 func (s *strongRequest) created(out decision.Outcome) *web.Response {
+	status := http.StatusCreated
 	if out.Verdict == decision.Outdated {
-		return s.respond(http.StatusAccepted)
+		status = http.StatusAccepted
 	}
-	resp := s.respond(http.StatusCreated)
+	resp := s.respond(status)
+	resp.Header.Set(swift.BackendWritten, out.Written.Internal())
 	for _, e := range out.Effects {
 		if e.Target.IsZero() {
 			resp.Header.Set("Last-Modified", web.LastModified(e.At))

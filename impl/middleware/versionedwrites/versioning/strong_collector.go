@@ -13,6 +13,7 @@ import (
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/middleware/versionedwrites/record"
 	"apus/impl/policy"
+	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -122,7 +123,7 @@ func Finisher(proxy web.Handler, policies *policy.Set, clock host.Clock) func(co
 		o := f.ownRequest(key)
 		switch versions := info.CurrentContainer(ctx, proxy, o.req, key.Account, o.hidden); {
 		case versions.Status >= http.StatusInternalServerError:
-			return &record.StatusError{Method: http.MethodHead, Path: o.hidden, Status: versions.Status}
+			return &rows.StatusError{Method: http.MethodHead, Path: o.hidden, Status: versions.Status}
 		case versions.OK() && policies.IsStrong(versions.PolicyIndex):
 			return o.inPolicy(nil, versions.PolicyIndex).txn.Begin(ctx)
 		}

@@ -14,6 +14,7 @@ import (
 	"apus/impl/db/merge"
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/middleware/versionedwrites/record"
+	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -295,7 +296,7 @@ func (w *bucketWriter) restoreVersionsContainer(ctx context.Context, bucket *inf
 	}
 	if _, errResp := w.createVersionsContainer(ctx, w.req, bucket, "v1", w.versionsPath()); errResp != nil {
 		errResp.Discard()
-		return &record.StatusError{Method: http.MethodPut, Path: w.hidden, Status: errResp.Status}
+		return &rows.StatusError{Method: http.MethodPut, Path: w.hidden, Status: errResp.Status}
 	}
 	return nil
 }
@@ -306,5 +307,5 @@ func (w *bucketWriter) send(ctx context.Context, req *web.Request, harmless ...i
 	if resp.Discard(); resp.OK() || slices.Contains(harmless, resp.Status) {
 		return nil
 	}
-	return record.Unexpected(req, resp)
+	return rows.Unexpected(req, resp)
 }

@@ -12,6 +12,7 @@ import (
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/middleware/versionedwrites/record"
+	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
@@ -116,11 +117,11 @@ func (s *strongRequest) send(ctx context.Context, req *web.Request, at swift.Tim
 	case resp.OK(), resp.Status == http.StatusTemporaryRedirect:
 	case needsNoObject && (resp.Status == http.StatusNotFound || resp.Status == http.StatusConflict):
 	case resp.Status == http.StatusBadRequest:
-		return fmt.Errorf("%w: %w", record.ErrVoid, record.Unexpected(req, resp))
+		return fmt.Errorf("%w: %w", record.ErrVoid, rows.Unexpected(req, resp))
 	case req.Header[swift.BackendUnlisted] == nil && info.CurrentContainer(ctx, s.next, s.req, path.Account, path.Container).Status == http.StatusNotFound:
 		return errNoContainer
 	default:
-		return record.Unexpected(req, resp)
+		return rows.Unexpected(req, resp)
 	}
 	return nil
 }
@@ -149,7 +150,7 @@ func (s *strongRequest) copy(ctx context.Context, e decision.Effect, write func(
 	resp := s.next.Serve(ctx, get)
 	defer resp.Abandon()
 	if !resp.OK() && resp.Status != http.StatusNotFound {
-		return record.Unexpected(get, resp)
+		return rows.Unexpected(get, resp)
 	}
 	source := s.describe(from, resp)
 	switch {

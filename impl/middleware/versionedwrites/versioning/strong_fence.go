@@ -10,7 +10,7 @@ import (
 	"apus/impl/client/metaupdate"
 	"apus/impl/db/merge"
 	"apus/impl/middleware/versionedwrites/decision"
-	"apus/impl/middleware/versionedwrites/record"
+	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
@@ -183,15 +183,15 @@ func (f fence) mayWrite(ctx context.Context, req *web.Request) bool {
 func (f fence) whileExists(ctx context.Context, w *bucketWriter, begun *info.ContainerInfo) *web.Response {
 	req := w.req
 	_, key, _ := req.Swift()
-	body := &gatedBody{Reader: req.Body, length: req.ContentLength, gate: func() error { return w.confirm(ctx, begun) }}
-	if req.Method == http.MethodPut && body.length != 0 {
+	body := &web.GatedBody{Reader: req.Body, Length: req.ContentLength, Gate: func() error { return w.confirm(ctx, begun) }}
+	if req.Method == http.MethodPut && body.Length != 0 {
 		req.Body = body
 		defer func() { req.Body = body.Reader }()
 	}
 	resp := f.inner.Serve(ctx, req)
-	if body.err != nil {
+	if body.Err != nil {
 		resp.Discard()
-		return w.refusal(ctx, body.err)
+		return w.refusal(ctx, body.Err)
 	}
 	if leavesMarker := req.Method == http.MethodDelete && resp.Header[versionHeader] != nil; resp.Status/100 == 4 && !leavesMarker {
 		return resp
@@ -217,7 +217,7 @@ func (w *bucketWriter) undo(ctx context.Context, key swift.Path, begun *info.Con
 	if resp.Discard(); resp.Status == http.StatusNotFound {
 		return nil
 	} else if !resp.OK() {
-		return record.Unexpected(head, resp)
+		return rows.Unexpected(head, resp)
 	}
 	if now, err := w.refresh(ctx, w.path); now.OK() || !now.DeleteTimestamp.After(begun.DeleteTimestamp) {
 		return err // the object may be that of a new bucket
@@ -273,7 +273,7 @@ func (w *bucketWriter) unfence(ctx context.Context, now *info.ContainerInfo) ([]
 	resp := w.next.Serve(ctx, check)
 	at, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendTimestamp))
 	if resp.Discard(); !resp.OK() || err != nil {
-		return nil, record.Unexpected(check, resp)
+		return nil, rows.Unexpected(check, resp)
 	}
 	return []decision.Effect{{Action: decision.Unfence, Method: http.MethodPost, At: at, Header: decision.Header(fenceHeader(""))}}, nil
 }

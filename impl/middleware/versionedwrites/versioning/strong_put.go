@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -136,19 +135,19 @@ func (s *strongRequest) stage(ctx context.Context, v *decision.Object) (etag str
 	put.Header.Set(swift.BackendPrechecked, "true")
 	put.MarkForeignLink()
 	// The intent is queued last, so that the object-expirer need not allow for the duration of the upload.
-	body := &gatedBody{Reader: s.req.Body, length: s.req.ContentLength, gate: func() error { return s.txn.Announce(ctx, v.ID) }}
-	if body.length == 0 && body.open() != nil {
-		return "", s.failure(ctx, body.err)
+	body := &web.GatedBody{Reader: s.req.Body, Length: s.req.ContentLength, Gate: func() error { return s.txn.Announce(ctx, v.ID) }}
+	if body.Length == 0 && body.Open() != nil {
+		return "", s.failure(ctx, body.Err)
 	}
 	put.Body = body
 	resp := s.next.Serve(ctx, put)
-	if body.err != nil || resp.Status == http.StatusAccepted { // 202: another proxy has chosen the same ID
+	if body.Err != nil || resp.Status == http.StatusAccepted { // 202: another proxy has chosen the same ID
 		resp.Discard()
-		return "", s.failure(ctx, errors.Join(errors.New("the version has not been staged"), body.err))
+		return "", s.failure(ctx, errors.Join(errors.New("the version has not been staged"), body.Err))
 	} else if errResp := s.checkVersionWrite(resp); errResp != nil {
 		return "", errResp
 	}
-	if err := assert.Check(body.gate == nil, "a staged version has an intent, by which the object-expirer finds it", v.ID); err != nil {
+	if err := assert.Check(body.Gate == nil, "a staged version has an intent, by which the object-expirer finds it", v.ID); err != nil {
 		return "", s.failure(ctx, err)
 	}
 	v.Exists, v.Digest = true, web.BareETag(resp.Header.Get("Etag"))
@@ -160,33 +159,10 @@ func (s *strongRequest) stage(ctx context.Context, v *decision.Object) (etag str
 		}
 		stored = head.Header
 	}
-	v.Link = linkHeader(&storedVersion{v.ID, stored, body.n})
+	v.Link = linkHeader(&storedVersion{v.ID, stored, body.N})
 	contentType, _, _ := strings.Cut(v.Link.Get("Content-Type"), ";")
 	v.Link.Set("Content-Type", contentType)
 	return v.Digest, nil
-}
-
-// gatedBody withholds the last bytes of a body until gate has succeeded. A PUT cannot commit without them.
-type gatedBody struct {
-	web.Reader
-	n, length int64 // length is negative if it is unknown
-	gate      func() error
-	err       error
-}
-
-func (b *gatedBody) Read(p []byte) (int, error) {
-	n, err := b.Reader.Read(p)
-	if b.n += int64(n); (b.n == b.length || err == io.EOF) && b.open() != nil {
-		return 0, swift.E("versioning.PUT", "", swift.Unavailable, b.err)
-	}
-	return n, err
-}
-
-func (b *gatedBody) open() error {
-	if gate := b.gate; gate != nil {
-		b.gate, b.err = nil, gate()
-	}
-	return b.err
 }
 
 // linkMetadata removes the headers that a link must not have from those of a client's PUT.

@@ -13,6 +13,7 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/middleware/versionedwrites/record"
+	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -55,8 +56,8 @@ func (f *filter) whileUnversioned(ctx context.Context, client *web.Request, buck
 		}
 		return nil
 	}
-	body := &gatedBody{Reader: client.Body, length: client.ContentLength, gate: stillUnversioned}
-	if client.Method == http.MethodPut && body.length != 0 {
+	body := &web.GatedBody{Reader: client.Body, Length: client.ContentLength, Gate: stillUnversioned}
+	if client.Method == http.MethodPut && body.Length != 0 {
 		client.Body = body
 		defer func() { client.Body = body.Reader }()
 	}
@@ -64,7 +65,7 @@ func (f *filter) whileUnversioned(ctx context.Context, client *web.Request, buck
 	// A DELETE leaves a tombstone even if it gets 404, and a lock that has been placed meanwhile can cause a 403.
 	mayHaveRaced := resp.Status < http.StatusBadRequest || resp.Status == http.StatusNotFound || resp.Status == http.StatusPreconditionFailed ||
 		resp.Status == http.StatusForbidden && resp.Header[swift.BackendStoragePolicyIndex] != nil
-	if body.err != nil || mayHaveRaced && stillUnversioned() != nil {
+	if body.Err != nil || mayHaveRaced && stillUnversioned() != nil {
 		resp.Discard()
 		return web.Plain(http.StatusServiceUnavailable, "The versioning of the container has changed during the request. Repeat it.")
 	}
@@ -173,7 +174,7 @@ func (w *bucketWriter) refresh(ctx context.Context, p swift.Path) (*info.Contain
 }
 
 func lookupError(p swift.Path, failed *info.ContainerInfo) error {
-	return &record.StatusError{Method: http.MethodHead, Path: p.String(), Status: failed.Status}
+	return &rows.StatusError{Method: http.MethodHead, Path: p.String(), Status: failed.Status}
 }
 
 // unavailable returns the response to a request that may or may not have taken effect.
@@ -231,7 +232,7 @@ func (w *bucketWriter) Apply(ctx context.Context, e decision.Effect) error {
 	case resp.OK():
 		return nil
 	case resp.Status < http.StatusInternalServerError:
-		return fmt.Errorf("%w: %w", record.ErrVoid, record.Unexpected(req, resp))
+		return fmt.Errorf("%w: %w", record.ErrVoid, rows.Unexpected(req, resp))
 	}
-	return record.Unexpected(req, resp)
+	return rows.Unexpected(req, resp)
 }

@@ -11,6 +11,7 @@ import (
 	"apus/impl/lib/panics"
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/middleware/versionedwrites/record"
+	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -124,6 +125,6 @@ func (s *strongRequest) dropCopies() {
 
 // isFull reports whether an error is the refusal of the request's own write for lack of space.
 func isFull(err error) bool {
-	var refused *record.StatusError
+	var refused *rows.StatusError
 	return errors.As(err, &refused) && refused.Status == http.StatusInsufficientStorage && !errors.Is(err, record.ErrUnfinished)
 }

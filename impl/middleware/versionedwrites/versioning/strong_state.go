@@ -13,8 +13,8 @@ import (
 	"apus/impl/lib/atrest"
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/versionedwrites/decision"
-	"apus/impl/middleware/versionedwrites/record"
 	"apus/impl/queue/expiry"
+	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
@@ -148,7 +148,7 @@ func (s *strongRequest) load(ctx context.Context, target swift.Timestamp) (decis
 		resp.Discard()
 	}
 	if !resp.OK() && resp.Status != http.StatusNotFound {
-		return decision.Object{ID: target}, record.Unexpected(req, resp)
+		return decision.Object{ID: target}, rows.Unexpected(req, resp)
 	}
 	o := s.describe(target, resp)
 	if objectlock.MarkAbandoned(o.Metadata, s.mover.Clock.Now()) && s.isEverywhere(ctx, target) {

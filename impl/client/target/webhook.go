@@ -1,0 +1,125 @@
+package target
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"apus/impl/host"
+	"apus/impl/lib/panics"
+)
+
+const (
+	// lanes is the number of requests that a webhook gets at once.
+	lanes = 8
+	// timeout limits the wait for a target's acknowledgement.
+	timeout = 30 * time.Second
+)
+
+// webhook posts each message in a request of its own.
+type webhook struct {
+	Config
+	transport *http.Transport
+}
+
+func newWebhook(h *host.Host, c Config) (*webhook, error) {
+	settings := &tls.Config{MinVersion: tls.VersionTLS12, Time: h.Clock.Now}
+	if c.CA != "" {
+		if settings.RootCAs = x509.NewCertPool(); !settings.RootCAs.AppendCertsFromPEM([]byte(c.CA)) {
+			return nil, errors.New("the CA of a target must be certificates in PEM")
+		}
+	}
+	return &webhook{c, &http.Transport{
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, timeout) // a dial outlives its request
+			defer cancel()
+			return h.Net.Dial(ctx, addr)
+		},
+		TLSClientConfig: settings, TLSHandshakeTimeout: timeout, MaxIdleConnsPerHost: lanes, MaxResponseHeaderBytes: 64 << 10, DisableCompression: true,
+	}}, nil
+}
+
+// Send implements Sender. A lane stops at its first error other than a rejection.
+func (w *webhook) Send(ctx context.Context, messages []Message) []error {
+	var byLane [lanes][]int
+	for i, m := range messages {
+		lane := crc32.ChecksumIEEE([]byte(m.Key)) % lanes
+		byLane[lane] = append(byLane[lane], i)
+	}
+	errs := make([]error, len(messages))
+	var g panics.Group
+	for _, lane := range byLane {
+		g.Go(func() error {
+			var err error
+			for _, i := range lane {
+				if err == nil || errors.Is(err, ErrRejected) {
+					err = w.post(ctx, messages[i].Body)
+				}
+				errs[i] = err
+			}
+			return nil
+		})
+	}
+	_ = g.Wait() // errs has the errors
+	return errs
+}
+
+// post follows no redirect, because only an administrator chooses the address.
+func (w *webhook) post(ctx context.Context, body []byte) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v", timeout))
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(body))
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		return failed.Err
+	} else if err != nil {
+		return err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("User-Agent", "apus")
+	switch user := req.URL.User; {
+	case strings.Contains(w.Token, " "):
+		req.Header.Set("Authorization", w.Token)
+	case w.Token != "":
+		req.Header.Set("Authorization", "Bearer "+w.Token)
+	case user != nil:
+		password, _ := user.Password()
+		req.SetBasicAuth(user.Username(), password)
+	}
+	resp, err := w.transport.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close() // only read from
+	_, _ = io.CopyN(io.Discard, resp.Body, 64<<10)
+	return statusError(resp.StatusCode)
+}
+
+// statusError tells the statuses that any message would get from those that may concern only this one.
+func statusError(status int) error {
+	err := fmt.Errorf("the webhook has responded with %d %s", status, http.StatusText(status))
+	switch status {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusRequestTimeout, http.StatusTooManyRequests,
+		http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return err
+	}
+	switch status / 100 {
+	case 2:
+		return nil
+	case 3:
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrRejected, err)
+}
+
+// Close implements Sender.
+func (w *webhook) Close() { w.transport.CloseIdleConnections() }

@@ -1,0 +1,95 @@
+package events
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"apus/impl/client/info"
+	"apus/impl/client/metaupdate"
+	"apus/impl/middleware/versionedwrites/archive"
+	"apus/impl/queue/multipart"
+	"apus/impl/queue/rows"
+	"apus/impl/swift"
+	"apus/impl/swift/notification"
+	"apus/impl/web"
+)
+
+const (
+	tokenSysmeta  = "X-Object-Sysmeta-Event-Token"
+	versionHeader = "X-Object-Version-Id"
+	nullVersion   = "null"
+)
+
+// object is the result of a HEAD.
+type object struct {
+	exists bool
+	// at is the timestamp of the data or the tombstone. It is zero if there is neither.
+	at     swift.Timestamp
+	header http.Header
+	size   int64
+}
+
+// keyReader reads a key and its versions from a majority.
+type keyReader struct {
+	*Service
+	key    swift.Path
+	policy int
+	// incomplete reports that a primary has not responded to some read.
+	incomplete bool
+}
+
+// head reads a version, or for "" what is stored under the key itself: a plain object or the link to a version. In a strong policy
+// it first finishes the key's last write.
+func (k *keyReader) head(ctx context.Context, version string) (object, error) {
+	req, query := k.request(http.MethodHead, k.key), url.Values{"symlink": {"get"}}
+	if version != "" {
+		query.Set("version-id", version)
+	} else { // the bucket may be gone
+		swift.SetPolicyIndex(req.Header, k.policy)
+	}
+	req.SetQuery(query)
+	req.Meta.S3Versioning = true
+	req.Header.Set(swift.BackendOpenExpired, "true") // its deletion has an event of its own
+	info.RequireMajority(req)
+	resp := k.next.Serve(ctx, req)
+	resp.Discard()
+	isGone := resp.Status == http.StatusNotFound || resp.Status == http.StatusBadRequest && version != "" // the bucket has no versions any more
+	if k.incomplete = k.incomplete || resp.Header[info.Incomplete] != nil; !resp.OK() && !isGone {
+		return object{}, rows.Unexpected(req, resp)
+	}
+	return object{resp.OK(), metaupdate.DataTimestamp(resp.Header), resp.Header, resp.ContentLength}, nil
+}
+
+func isMarker(h http.Header) bool {
+	return h.Get(swift.BackendContentType) == archive.DeleteMarker || h.Get("Content-Type") == archive.DeleteMarker
+}
+
+func removalSequencer(key swift.Timestamp, version string) string {
+	id, _ := swift.ParseTimestamp(version) // zero for the null version
+	return notification.RemovalSequencer(key, id)
+}
+
+// largeETag returns the ETag that clients see for the manifest of a large object, or "".
+func largeETag(h http.Header) string {
+	return cmp.Or(h.Get(multipart.ETagSysmeta), h.Get("X-Object-Sysmeta-Slo-Etag"))
+}
+
+func etagOf(h http.Header) string { return cmp.Or(largeETag(h), web.BareETag(h.Get("Etag"))) }
+
+// describe adds the properties of an object to its event. h is the header of its PUT, or of the response to a HEAD.
+func describe(e *notification.Event, h http.Header, size int64) {
+	if total, err := strconv.ParseInt(h.Get("X-Object-Sysmeta-Slo-Size"), 10, 64); err == nil {
+		size = total
+	}
+	e.Size, e.ETag, e.Metadata = &size, etagOf(h), map[string]string{}
+	e.ContentType, _, _ = strings.Cut(h.Get("Content-Type"), ";swift_bytes=")
+	for name, values := range h {
+		if name, ok := strings.CutPrefix(name, "X-Object-Meta-"); ok && len(values) > 0 {
+			e.Metadata["X-Amz-Meta-"+strings.NewReplacer("=5F", "_", "=5f", "_").Replace(name)] = values[0] // s3api encodes underscores
+		}
+	}
+}

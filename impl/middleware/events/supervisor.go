@@ -1,0 +1,137 @@
+package events
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"apus/impl/event"
+	"apus/impl/host"
+	"apus/impl/lib/panics"
+	"apus/impl/queue/rows"
+	"apus/impl/swift"
+)
+
+// The longest and the shortest time between two reads of the targets' records.
+const (
+	maxTargetsAge = 30 * time.Second
+	minTargetsAge = 500 * time.Millisecond
+)
+
+// running is a sender that has been started.
+type running struct {
+	target Target
+	stop   func()
+}
+
+// superviseSenders keeps one sender running for each target, until ctx ends.
+func (s *Service) superviseSenders(ctx context.Context) {
+	senders := map[string]running{}
+	defer func() {
+		for _, name := range slices.Sorted(maps.Keys(senders)) {
+			senders[name].stop()
+		}
+	}()
+	wait, failing := time.Second, false // the storage servers of this process may still be starting
+	for s.targetsChanged.await(ctx, wait) == nil {
+		targets, err := s.targets(ctx)
+		if wait = maxTargetsAge; err != nil {
+			wait = checkInterval
+		}
+		if failing { // a single failure is usual while a cluster starts
+			s.warn(ctx, "cannot read the targets of event notifications", err)
+		}
+		failing = err != nil
+		for _, t := range targets {
+			if old, ok := senders[t.Name]; ok && reflect.DeepEqual(old.target, t) {
+				continue
+			} else if ok {
+				old.stop()
+			}
+			senders[t.Name] = s.start(ctx, t)
+		}
+		if host.Sleep(ctx, minTargetsAge) != nil {
+			return
+		}
+	}
+}
+
+func (s *Service) start(ctx context.Context, t Target) running {
+	one := &sender{Service: s, target: t, queue: s.queue(t.Name), lease: lease{Service: s, target: t.Name}}
+	one.queue.mu.Lock()
+	one.queue.mu.hasSender = true
+	one.queue.mu.Unlock()
+	ctx, cancel := context.WithCancel(ctx)
+	var g panics.Group
+	g.Go(func() error {
+		one.run(ctx)
+		return nil
+	})
+	return running{t, func() {
+		cancel()
+		_ = g.Wait() // run has no error
+	}}
+}
+
+// Report is the state of a target, without its secrets.
+type Report struct {
+	Name, Type, Address string
+	Accounts            []string
+	// Backlog counts the queued events, and the writes that may yet give one.
+	Backlog, Limit int64
+	// Oldest is when the first event of the backlog was queued. It is zero if there is none.
+	Oldest        time.Time `json:",omitzero"`
+	Full, Failing bool
+	LastError     string    `json:",omitempty"`
+	LastErrorAt   time.Time `json:",omitzero"`
+
+	removed bool
+}
+
+// report reads the state of a target. isDue reports whether its queue has a row for the sender.
+func (s *Service) report(ctx context.Context, t Target) (r Report, isDue bool, err error) {
+	r = Report{Name: t.Name, Type: t.Type(), Address: t.Address(), Accounts: t.Accounts, Limit: t.Limit, removed: t.Removed}
+	page, err := s.queue(t.Name).List(ctx, rows.Range{Limit: 1})
+	if err != nil {
+		return r, false, err
+	}
+	if len(page.Rows) > 0 {
+		first := page.Rows[0]
+		r.Backlog, isDue = max(page.Total, 1), first.Name < laterPrefix+swift.TimestampOf(s.host.Clock.Now()).Normal()
+		if at, ok := queuedAt(first); ok {
+			r.Oldest = at.UTC()
+		}
+	}
+	status, _, _ := s.readStatus(ctx, t.Name) // the events must be delivered without it
+	r.Full, r.Failing, r.LastError, r.LastErrorAt = status.Full, status.Failing, status.LastError, status.LastErrorAt
+	return r, isDue, nil
+}
+
+// publish makes a report known to Reports and to the metrics.
+func (s *Service) publish(r Report) {
+	s.mu.Lock()
+	if s.mu.statuses[r.Name] = r; r.removed {
+		delete(s.mu.statuses, r.Name)
+	}
+	s.mu.Unlock()
+	e := event.Target{Name: r.Name, Removed: r.removed, Backlog: r.Backlog, Limit: r.Limit, Failing: r.Failing}
+	if !r.Oldest.IsZero() {
+		e.Oldest = r.Oldest.Unix()
+	}
+	s.metrics.EmitTarget(e)
+}
+
+// Reports returns the targets as this proxy has last seen them, at most checkInterval ago if it can reach their queues. s may be nil.
+func (s *Service) Reports() (all []Report) {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(s.mu.statuses)) {
+		all = append(all, s.mu.statuses[name])
+	}
+	return all
+}

@@ -1,0 +1,209 @@
+package events
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"apus/impl/client/iamapi"
+	"apus/impl/client/target"
+	"apus/impl/middleware/iam"
+	"apus/impl/middleware/iam/directory"
+	"apus/impl/queue/rows"
+	"apus/impl/swift"
+	"apus/impl/swift/notification"
+)
+
+const (
+	// DefaultLimit is the default limit of a backlog, in events.
+	DefaultLimit = 1_000_000
+	// MaxTargets limits the number of targets, because each proxy checks each of them.
+	MaxTargets = 100
+	// discardPage is the number of events that one DiscardEvents removes.
+	discardPage = 5000
+)
+
+// Target is a destination that an administrator has registered.
+type Target struct {
+	Name string `json:"name"`
+	target.Config
+	// Accounts lists the Swift accounts whose buckets may get a rule for it, or has "*".
+	Accounts []string `json:"accounts,omitempty"`
+	Limit    int64    `json:"limit,omitempty"`
+	// Removed marks what is left of a removed target. Rules may still name it, and their events are discarded.
+	Removed bool `json:"removed,omitempty"`
+}
+
+var validName = regexp.MustCompile(`^[a-z0-9_][a-z0-9_.-]{0,63}$`)
+
+func recordOf(name string) directory.Name { return directory.Name{Kind: directory.Target, Name: name} }
+
+// targetOf returns the target in a record. One that has never existed counts as removed.
+func targetOf(r *directory.Record) (t Target, err error) {
+	if !r.Exists() {
+		return Target{Name: r.Name.Name, Removed: true}, nil
+	}
+	return t, json.Unmarshal([]byte(r.Document), &t)
+}
+
+// targets returns all targets, with the removed ones.
+func (s *Service) targets(ctx context.Context) (all []Target, err error) {
+	for marker, more := "", true; more; more = marker != "" {
+		var records []*directory.Record
+		if records, marker, err = s.directory().List(ctx, recordOf(""), marker, MaxTargets); err != nil {
+			return nil, err
+		}
+		for _, r := range records {
+			t, err := targetOf(r)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, t)
+		}
+	}
+	return all, nil
+}
+
+func (s *Service) target(ctx context.Context, name string) (Target, error) {
+	r, err := s.directory().Get(ctx, recordOf(name))
+	if err != nil {
+		return Target{}, err
+	}
+	return targetOf(r)
+}
+
+// Resolve returns the name of the target that an ARN stands for, or "" if the account may use none.
+func (s *Service) Resolve(ctx context.Context, account, arn string) (string, error) {
+	for _, name := range notification.TargetNames(arn) {
+		if name = strings.ToLower(name); !validName.MatchString(name) {
+			continue
+		}
+		t, err := s.target(ctx, name)
+		if err != nil || !t.Removed && (slices.Contains(t.Accounts, account) || slices.Contains(t.Accounts, "*")) {
+			return t.Name, err
+		}
+	}
+	return "", nil
+}
+
+var _ iam.Operations = (*Service)(nil)
+
+// Actions implements iam.Operations. Target is the name of a target, in any case.
+//
+//	PutTarget       registers or replaces one, from Target, Url, Token, Ca, Limit and Accounts, a list separated by commas
+//	ListTargets     returns their [Report]s
+//	DiscardEvents   removes some of the events of Target that were queued before the time Before, and returns [Discarded]
+//	DeleteTarget    removes Target, if it has no events to deliver
+func (s *Service) Actions() []string {
+	return []string{"PutTarget", "ListTargets", "DiscardEvents", "DeleteTarget"}
+}
+
+// AdminAccount implements iam.Operations. Only reseller administrators manage targets.
+func (s *Service) AdminAccount() string { return "" }
+
+// Run implements iam.Operations.
+func (s *Service) Run(ctx context.Context, action string, params url.Values, _ string) (any, error) {
+	if action == "ListTargets" {
+		return s.listTargets(ctx)
+	}
+	name := strings.ToLower(params.Get("Target"))
+	if !validName.MatchString(name) {
+		return nil, iamapi.Errorf("ValidationError", "The name %.64q is invalid; a target's has 1 to 64 letters, digits and _.- and begins with neither . nor -.", name)
+	}
+	defer s.targetsChanged.notify()
+	if action == "PutTarget" {
+		return s.putTarget(ctx, name, params)
+	}
+	t, err := s.target(ctx, name)
+	switch {
+	case err != nil:
+		return nil, err
+	case t.Removed:
+		return nil, iamapi.Errorf("NoSuchEntity", "There is no target %q.", name)
+	case action == "DiscardEvents":
+		return s.discard(ctx, t, params.Get("Before"))
+	}
+	if r, _, err := s.report(ctx, t); err != nil {
+		return nil, err
+	} else if !r.Oldest.IsZero() {
+		return nil, iamapi.Errorf("DeleteConflict", "The target %q has a backlog of %d events. Wait until they are delivered, or discard them.", name, r.Backlog)
+	}
+	return struct{}{}, s.storeTarget(ctx, Target{Name: name, Removed: true})
+}
+
+func (s *Service) putTarget(ctx context.Context, name string, params url.Values) (any, error) {
+	t := Target{Name: name, Config: target.Config{URL: params.Get("Url"), Token: params.Get("Token"), CA: params.Get("Ca")}}
+	var err error
+	if t.Limit, err = strconv.ParseInt(cmp.Or(params.Get("Limit"), strconv.Itoa(DefaultLimit)), 10, 64); err != nil || t.Limit < 1 {
+		return nil, iamapi.Errorf("ValidationError", "The limit %.32q is invalid; use a number of events from 1 up.", params.Get("Limit"))
+	}
+	for account := range strings.SplitSeq(params.Get("Accounts"), ",") {
+		if account = strings.TrimSpace(account); account == "" {
+			return nil, iamapi.Errorf("ValidationError", "A target needs the accounts whose buckets may use it, separated by commas, or * for all.")
+		} else if account != "*" {
+			account = s.iam().SwiftAccount(account)
+		}
+		t.Accounts = append(t.Accounts, account)
+	}
+	to, err := target.New(s.host, t.Config)
+	if err != nil {
+		return nil, iamapi.Errorf("ValidationError", "The target %q is invalid: %v.", name, err)
+	}
+	to.Close()
+	others, err := s.targets(ctx)
+	if err != nil {
+		return nil, err
+	} else if len(slices.DeleteFunc(others, func(o Target) bool { return o.Removed || o.Name == name })) >= MaxTargets {
+		return nil, iamapi.Errorf("LimitExceeded", "A cluster can have %d targets; remove one first.", MaxTargets)
+	}
+	return Report{Name: t.Name, Type: t.Type(), Address: t.Address(), Accounts: t.Accounts, Limit: t.Limit}, s.storeTarget(ctx, t)
+}
+
+func (s *Service) storeTarget(ctx context.Context, t Target) error {
+	text, _ := json.Marshal(t) // plain data
+	_, err := s.directory().Update(ctx, recordOf(t.Name), func(r *directory.Record) error {
+		r.ID, r.Document = cmp.Or(r.ID, randomName()), string(text)
+		return nil
+	})
+	return err
+}
+
+func (s *Service) listTargets(ctx context.Context) ([]Report, error) {
+	targets, err := s.targets(ctx)
+	reports := []Report{}
+	for _, t := range slices.DeleteFunc(targets, func(t Target) bool { return t.Removed }) {
+		r, _, err := s.report(ctx, t)
+		if err != nil {
+			return nil, fmt.Errorf("the queue of the target %q: %w", t.Name, err)
+		}
+		reports = append(reports, r)
+	}
+	return reports, err
+}
+
+// Discarded is the result of DiscardEvents.
+type Discarded struct {
+	Events int
+	// Before is empty after the last page. Otherwise the next call passes it.
+	Before string `json:",omitempty"`
+}
+
+// discard removes one page, so that no request takes long. The first call fixes the end.
+func (s *Service) discard(ctx context.Context, t Target, before string) (Discarded, error) {
+	now, q := s.host.Clock.Now(), s.queue(t.Name)
+	end, err := swift.ParseTimestamp(cmp.Or(before, swift.TimestampOf(now).Normal()))
+	if err != nil {
+		return Discarded{}, iamapi.Errorf("ValidationError", "Before %.32q is invalid; omit it, or pass that of the last result.", before)
+	}
+	page, err := q.List(ctx, rows.Range{Before: end.Normal(), Limit: discardPage})
+	if err != nil || len(page.Rows) == 0 {
+		return Discarded{}, err
+	}
+	return Discarded{len(page.Rows), end.Normal()}, q.Remove(ctx, now, page.Rows...)
+}

@@ -1,0 +1,297 @@
+package events
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"apus/impl/client/info"
+	"apus/impl/config"
+	"apus/impl/host"
+	"apus/impl/lib/panics"
+	"apus/impl/queue/rows"
+	"apus/impl/swift"
+	"apus/impl/swift/notification"
+	"apus/impl/web"
+)
+
+const (
+	// reopenAfter is the age at which a write that has yet to store something needs new open rows. It is well below the time
+	// for which a doubt is followed.
+	reopenAfter = time.Minute
+	// maxUserAgent limits the part of a User-Agent that an event has.
+	maxUserAgent = 256
+	// statusClientGone is Swift's status for a client that has disconnected.
+	statusClientGone = 499
+)
+
+// write is one request that can give an event.
+type write struct {
+	*Service
+	req    *web.Request
+	key    swift.Path
+	bucket *info.ContainerInfo // as the write has begun
+	name   notification.Name
+	size   int64
+	token  string
+
+	// mu guards the rest, because sub-requests may run at the same time.
+	mu     sync.Mutex
+	parts  []part
+	opened bool
+	age    host.Stopwatch // of the open rows
+	err    error          // why there are none; nothing has been written since
+}
+
+// part is a destination that the write may have, and its open row, if any.
+type part struct {
+	destination
+	row rows.Row
+}
+
+// choose finds the destinations that select any of the events that the write can give.
+func (w *write) choose(all []destination) {
+	for _, d := range all {
+		if slices.ContainsFunc(w.outcomes(), func(n notification.Name) bool { return d.selects(n, w.key.Object) }) {
+			w.parts = append(w.parts, part{destination: d})
+		}
+	}
+}
+
+func (w *write) outcomes() []notification.Name {
+	switch {
+	case w.req.Method != http.MethodDelete || w.version() != "":
+	case w.bucket.VersionsContainer() != "":
+		return []notification.Name{w.name, w.name.WithMarker()}
+	case w.restores():
+		return []notification.Name{w.name, notification.Copy}
+	}
+	return []notification.Name{w.name}
+}
+
+// version returns the version that the request names, or "".
+func (w *write) version() string {
+	if w.req.Method == http.MethodPost {
+		return w.req.Header.Get(VersionHeader)
+	}
+	return w.req.Query().Get("version-id")
+}
+
+// restores reports whether the write is a DELETE that may bring back the previous object, as X-Versions-Location does.
+func (w *write) restores() bool { return w.req.Method == http.MethodDelete && w.bucket.HasArchive() }
+
+// prepare marks the object of a PUT. Attempts that share a timestamp must store the same metadata.
+func (w *write) prepare() {
+	if w.req.Method == http.MethodPut {
+		w.token = cmp.Or(w.req.Header.Get("X-Timestamp"), randomName())
+		w.req.Header.Set(tokenSysmeta, w.token)
+	}
+}
+
+// event returns what the request says about its event.
+func (w *write) event() *notification.Event {
+	m, agent := w.req.Meta, w.req.Header.Get("User-Agent")
+	address, _, _ := net.SplitHostPort(w.req.RemoteAddr) // a daemon has none
+	m.Mu.Lock()
+	defer m.Mu.Unlock()
+	return &notification.Event{
+		Name: w.name, Time: w.host.Clock.Now().UTC(), Account: w.key.Account, Bucket: w.key.Container, Key: w.key.Object, Version: w.version(),
+		Origin: notification.Origin{Principal: m.UserID, Address: address, RequestID: m.TxnID, UserAgent: agent[:min(len(agent), maxUserAgent)]},
+	}
+}
+
+func (w *write) reader() *keyReader {
+	return &keyReader{Service: w.Service, key: w.key, policy: w.bucket.PolicyIndex}
+}
+
+func (w *write) checkLimits(ctx context.Context) error {
+	for _, p := range w.parts {
+		if p.rule == nil {
+			continue
+		}
+		if err := w.checkLimit(ctx, w.queue(p.rule.Target)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// open is the request's BeforeWrite. A change of tags has no sequencer, and listeners have no promise, so neither needs an open row.
+func (w *write) open(ctx context.Context) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.err != nil || w.opened && w.age.Elapsed() < reopenAfter {
+		return w.err
+	}
+	if !w.opened { // a write that has begun may finish
+		w.err = w.checkLimits(ctx)
+	}
+	if w.opened, w.age = true, host.StartStopwatch(); w.err != nil || w.name.Tags() {
+		return w.err
+	}
+	e, d := w.event(), &doubt{Token: w.token, Policy: w.bucket.PolicyIndex, Restores: w.restores()}
+	if w.req.Method == http.MethodDelete && w.bucket.VersionsContainer() != "" && w.req.Header["X-If-Delete-At"] == nil {
+		d.NeedsMarker = w.req.Meta.S3Versioning || config.Truth(w.bucket.Sysmeta["versions-enabled"])
+	}
+	var b batch
+	for i := range w.parts {
+		if p := &w.parts[i]; p.rule != nil {
+			p.row = w.newRow("", e.Time, entry{*e, p.rule, d})
+			b.add(w.queue(p.rule.Target), p.row)
+		}
+	}
+	w.err = w.storeAll(ctx, b)
+	return w.err
+}
+
+var errNoRules = errors.New("cannot read the bucket's notification rules")
+
+// finish returns the response for the client, once the event of an acknowledged write has been queued.
+func (w *write) finish(ctx context.Context, resp *web.Response) *web.Response {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var err error
+	switch {
+	case w.err != nil: // a step before a second opening may have taken effect, but has its own rows
+		resp.Discard()
+		return refusal(w.req, w.err)
+	case w.tookEffect(resp):
+		err = w.report(ctx, resp)
+	case isUnknown(resp.Status):
+	default:
+		_ = w.close(ctx, nil, nil) // otherwise the rows become doubts
+	}
+	if err != nil {
+		resp.Discard()
+		return refusal(w.req, err)
+	}
+	return resp
+}
+
+// isUnknown reports whether a write that has ended with a status may yet take effect.
+func isUnknown(status int) bool {
+	return status >= statusClientGone && status != http.StatusInsufficientStorage || status == http.StatusRequestTimeout
+}
+
+// tookEffect reports whether a response shows a stored write. The deletion of a missing key leaves a tombstone or a delete marker.
+func (w *write) tookEffect(resp *web.Response) bool {
+	deletesKey := w.req.Method == http.MethodDelete && w.version() == ""
+	return resp.OK() || deletesKey && resp.Status == http.StatusNotFound && (resp.Header[swift.BackendWritten] != nil || isMarker(resp.Header))
+}
+
+// report queues the event of a write that has taken effect.
+func (w *write) report(ctx context.Context, resp *web.Response) error {
+	now := w.bucket
+	if info.Strong(w.req, now) {
+		now = info.Latest(ctx, w.next, w.req, w.key.Parent())
+	}
+	all, err := w.destinations(now)
+	if err != nil || now.Status >= http.StatusInternalServerError {
+		return errors.Join(errNoRules, err)
+	} else if len(all) == 0 && len(w.parts) == 0 {
+		return nil
+	}
+	e, err := w.result(ctx, resp)
+	if err != nil {
+		return err
+	}
+	return w.close(ctx, e, all)
+}
+
+// result returns the event of a write that has taken effect.
+func (w *write) result(ctx context.Context, resp *web.Response) (*notification.Event, error) {
+	e, named := w.event(), w.version()
+	if w.name.Tags() {
+		return e, nil
+	}
+	at, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendWritten))
+	if err != nil { // a filter of an eventual policy has made the response
+		at = swift.TimestampOf(e.Time)
+	}
+	e.Sequencer, e.Version = notification.Sequencer(at), cmp.Or(named, resp.Header.Get(versionHeader))
+	switch {
+	case w.req.Method == http.MethodDelete && named != "":
+		e.Sequencer = removalSequencer(at, named)
+	case w.req.Method == http.MethodDelete && isMarker(resp.Header):
+		e.Name = w.name.WithMarker()
+	case w.restores():
+		o, err := w.reader().head(ctx, "")
+		if err == nil && o.exists {
+			e.Name, e.Sequencer = notification.Copy, notification.Sequencer(o.at)
+			describe(e, o.header, o.size)
+		}
+		return e, err
+	case w.req.Method == http.MethodPut && named != "":
+		o, err := w.reader().head(ctx, named)
+		if err == nil && o.exists {
+			describe(e, o.header, o.size)
+		}
+		return e, err
+	case w.req.Method == http.MethodPut:
+		describe(e, w.req.Header, w.size)
+		if e.ETag = cmp.Or(largeETag(w.req.Header), web.BareETag(resp.Header.Get("Etag")), e.ETag); w.bucket.VersionsContainer() != "" {
+			e.Version = cmp.Or(e.Version, nullVersion)
+		}
+	}
+	return e, nil
+}
+
+// close queues an event, unless it is nil, for the write's own destinations and those of all that select it. It removes the other open rows.
+func (w *write) close(ctx context.Context, e *notification.Event, all []destination) error {
+	for _, d := range all {
+		i := slices.IndexFunc(w.parts, func(p part) bool { return p.same(d) })
+		if i < 0 {
+			w.parts = append(w.parts, part{destination: d})
+		} else if d.selects(e.Name, w.key.Object) { // the rule may have been widened
+			w.parts[i].destination = d
+		}
+	}
+	var b batch
+	for _, p := range w.parts {
+		isOpen := p.row.Name != ""
+		switch wanted := e != nil && p.selects(e.Name, w.key.Object); {
+		case wanted && p.rule == nil:
+			b.add(w.queue(""), w.newRow(p.proxy+"/", e.Time, entry{Event: *e}))
+		case wanted && isOpen: // it outranks the tombstone with which a sender moves the open row
+			b.add(w.queue(p.rule.Target), rows.Row{Name: p.row.Name, At: swift.NewTimestamp(p.row.At.Ticks()+2, 0), Value: w.encode(entry{Event: *e, Rule: p.rule})})
+		case wanted:
+			b.add(w.queue(p.rule.Target), w.newRow("", e.Time, entry{Event: *e, Rule: p.rule}))
+		case isOpen:
+			b.add(w.queue(p.rule.Target), p.row.Tombstone(w.host.Clock.Now()))
+		}
+	}
+	return w.storeAll(context.WithoutCancel(ctx), b)
+}
+
+// batch holds the rows of one write, by queue.
+type batch []queueRows
+
+type queueRows struct {
+	queue *queue
+	rows  []rows.Row
+}
+
+func (b *batch) add(q *queue, r rows.Row) {
+	if i := slices.IndexFunc(*b, func(o queueRows) bool { return o.queue == q }); i >= 0 {
+		(*b)[i].rows = append((*b)[i].rows, r)
+	} else {
+		*b = append(*b, queueRows{q, []rows.Row{r}})
+	}
+}
+
+// storeAll writes to all queues of a batch at once.
+func (s *Service) storeAll(ctx context.Context, b batch) error {
+	if len(b) == 1 {
+		return s.store(ctx, b[0].queue, b[0].rows)
+	}
+	var g panics.Group
+	for _, one := range b {
+		g.Go(func() error { return s.store(ctx, one.queue, one.rows) })
+	}
+	return g.Wait()
+}

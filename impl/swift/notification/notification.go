@@ -1,0 +1,158 @@
+// Package notification defines S3 event notifications: their names, the rules that select them, and the records that
+// describe them. It does no I/O; package events stores and delivers them.
+package notification
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"apus/impl/swift"
+)
+
+// Name is the type of an event, without the prefix "s3:".
+type Name string
+
+// The events.
+const (
+	Put             Name = "ObjectCreated:Put"
+	Post            Name = "ObjectCreated:Post"
+	Copy            Name = "ObjectCreated:Copy"
+	Complete        Name = "ObjectCreated:CompleteMultipartUpload"
+	Delete          Name = "ObjectRemoved:Delete"
+	Marker          Name = "ObjectRemoved:DeleteMarkerCreated"
+	Expire          Name = "LifecycleExpiration:Delete"
+	ExpireMarker    Name = "LifecycleExpiration:DeleteMarkerCreated"
+	PutTagging      Name = "ObjectTagging:Put"
+	DeleteTagging   Name = "ObjectTagging:Delete"
+	namePrefix           = "s3:"
+	wildcardPostfix      = ":*"
+)
+
+// Names returns all events.
+func Names() []Name {
+	return []Name{Put, Post, Copy, Complete, Delete, Marker, Expire, ExpireMarker, PutTagging, DeleteTagging}
+}
+
+func (n Name) group() string {
+	group, _, _ := strings.Cut(string(n), ":")
+	return group
+}
+
+// Creates reports whether the event describes a new object.
+func (n Name) Creates() bool { return n.group() == Put.group() }
+
+// Tags reports whether the event describes a change of tags.
+func (n Name) Tags() bool { return n.group() == PutTagging.group() }
+
+// WithMarker returns the event for the deletion n, if that has created a delete marker.
+func (n Name) WithMarker() Name { return Name(n.group() + ":DeleteMarkerCreated") }
+
+// In reports whether a pattern, such as "s3:ObjectCreated:*", selects the event.
+func (n Name) In(pattern string) bool {
+	switch pattern = strings.TrimPrefix(pattern, namePrefix); pattern {
+	case "ObjectCreated:PutTagging": // MinIO's names
+		return n == PutTagging
+	case "ObjectCreated:DeleteTagging":
+		return n == DeleteTagging
+	}
+	group, isWildcard := strings.CutSuffix(pattern, wildcardPostfix)
+	return pattern == string(n) || isWildcard && group == n.group()
+}
+
+// Event describes one write. Its JSON is part of the storage format of package events.
+type Event struct {
+	Name    Name      `json:"name"`
+	Time    time.Time `json:"time"`
+	Account string    `json:"account"`
+	Bucket  string    `json:"bucket"`
+	Key     string    `json:"key"`
+	// Version is empty in a bucket that has never had versioning.
+	Version string `json:"version,omitempty"`
+	// Sequencer is empty for a change of tags, as at Amazon.
+	Sequencer string `json:"sequencer,omitempty"`
+
+	// Size is nil, and the other three are empty, unless the event describes a new object.
+	Size        *int64            `json:"size,omitempty"`
+	ETag        string            `json:"etag,omitempty"`
+	ContentType string            `json:"content_type,omitempty"`
+	Metadata    map[string]string `json:"metadata,omitempty"` // by the names of S3's headers
+
+	Origin `json:"origin,omitzero"`
+}
+
+// Origin identifies the request that has made a write. It is empty if that is unknown.
+type Origin struct {
+	Principal string `json:"principal,omitempty"`
+	Address   string `json:"address,omitempty"`
+	RequestID string `json:"request_id,omitempty"`
+	UserAgent string `json:"user_agent,omitempty"`
+}
+
+// Sequencer returns the sequencer of the write that has given its key a timestamp. Sequencers have a fixed width, so they
+// compare as strings.
+func Sequencer(at swift.Timestamp) string { return sequencer(at, 0) }
+
+// RemovalSequencer returns the sequencer for the deletion of a version, which need not change the timestamp of its key. It
+// follows the write with the timestamp key, and precedes the next. version is zero for the null version.
+func RemovalSequencer(key, version swift.Timestamp) string {
+	if created := version.Link(); created.After(key) { // the key's tombstone has been reclaimed
+		key = created
+	}
+	return sequencer(key, version.Ticks()+1)
+}
+
+func sequencer(at swift.Timestamp, removal int64) string {
+	return fmt.Sprintf("%014X%016X%014X", at.Ticks(), at.Offset(), removal)
+}
+
+// Rule sends some events of a bucket to a target. Its JSON is part of the storage format of package events.
+type Rule struct {
+	ID string `json:"id,omitempty"`
+	// Kind is "Queue", "Topic" or "CloudFunction", as the configuration has called the destination.
+	Kind string `json:"kind,omitempty"`
+	// ARN is the destination as the client has named it, and Target the name under which that is registered.
+	ARN    string `json:"arn,omitempty"`
+	Target string `json:"target,omitempty"`
+	// Region is the region in the records.
+	Region string   `json:"region,omitempty"`
+	Events []string `json:"events"`
+	Prefix string   `json:"prefix,omitempty"`
+	Suffix string   `json:"suffix,omitempty"`
+}
+
+// Selects reports whether the rule applies to an event of a key.
+func (r *Rule) Selects(n Name, key string) bool {
+	return strings.HasPrefix(key, r.Prefix) && strings.HasSuffix(key, r.Suffix) && slices.ContainsFunc(r.Events, n.In)
+}
+
+// Overlaps reports whether two rules apply to the same event of some key.
+func (r *Rule) Overlaps(o *Rule) bool {
+	prefixes := strings.HasPrefix(r.Prefix, o.Prefix) || strings.HasPrefix(o.Prefix, r.Prefix)
+	suffixes := strings.HasSuffix(r.Suffix, o.Suffix) || strings.HasSuffix(o.Suffix, r.Suffix)
+	return prefixes && suffixes && slices.ContainsFunc(Names(), func(n Name) bool {
+		return slices.ContainsFunc(r.Events, n.In) && slices.ContainsFunc(o.Events, n.In)
+	})
+}
+
+// IsMinIO reports whether the rule's records have MinIO's shape, and not Amazon's.
+func (r *Rule) IsMinIO() bool { return strings.HasPrefix(r.ARN, "arn:minio:") }
+
+// TargetNames returns the names under which the destination of an ARN may be registered, best first, or nil if the ARN is invalid:
+//
+//	arn:aws:sqs:REGION:ACCOUNT:NAME, arn:aws:sns:REGION:ACCOUNT:NAME, arn:aws:lambda:REGION:ACCOUNT:function:NAME
+//	arn:minio:sqs:REGION:ID:TYPE, which is "ID-TYPE" or "ID", because MinIO's IDs are unique only within a type
+func TargetNames(arn string) []string {
+	f := strings.Split(arn, ":")
+	switch {
+	case len(f) < 6 || f[0] != "arn" || f[len(f)-1] == "":
+	case len(f) == 6 && f[1] == "minio" && f[2] == "sqs" && f[4] != "":
+		return []string{f[4] + "-" + f[5], f[4]}
+	case len(f) == 6 && f[1] == "aws" && (f[2] == "sqs" || f[2] == "sns"):
+		return f[5:]
+	case len(f) == 7 && f[1] == "aws" && f[2] == "lambda" && f[5] == "function":
+		return f[6:]
+	}
+	return nil
+}
