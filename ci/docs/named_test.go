@@ -29,10 +29,10 @@ func readFile(t *testing.T, path string) string {
 
 // Every row of the advisory tables names tests that exist, or explains why it needs none.
 func TestAdvisoriesNameExistingTests(t *testing.T) {
-	_, page, _ := strings.Cut(readFile(t, filepath.Join(root, "docs", "reference", "security.md")), "## Advisories")
+	page := readFile(t, filepath.Join(root, "ci", "advisories.md"))
 	rows := regexp.MustCompile(`(?m)^\| (CVE|OSS[AN]|commit).*`).FindAllString(page, -1)
 	if len(rows) == 0 {
-		t.Fatal("docs/reference/security.md has no table of advisories")
+		t.Fatal("ci/advisories.md has no table of advisories")
 	}
 	cases := map[string][]suite.Case{"": api.Cases(), "S3 ": s3.Cases()}
 	for _, row := range rows {
@@ -42,12 +42,12 @@ func TestAdvisoriesNameExistingTests(t *testing.T) {
 		for _, m := range namedTest.FindAllStringSubmatch(row, -1) {
 			files, _ := filepath.Glob(filepath.Join(root, m[2], "*_test.go")) // a bad pattern finds none
 			if !slices.ContainsFunc(files, func(f string) bool { return strings.Contains(readFile(t, f), "\nfunc "+m[1]+"(") }) {
-				t.Errorf("docs/reference/security.md: there is no %s", m[0])
+				t.Errorf("ci/advisories.md: there is no %s", m[0])
 			}
 		}
 		for _, m := range namedCase.FindAllStringSubmatch(row, -1) {
 			if !slices.ContainsFunc(cases[m[1]], func(c suite.Case) bool { return c.ID == m[2] }) {
-				t.Errorf("docs/reference/security.md: there is no %s", m[0])
+				t.Errorf("ci/advisories.md: there is no %s", m[0])
 			}
 		}
 	}

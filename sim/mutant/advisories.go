@@ -1,6 +1,6 @@
 package mutant
 
-// advisories returns bugs that reintroduce vulnerabilities listed in docs/reference/security.md, and
+// advisories returns bugs that reintroduce vulnerabilities listed in ci/advisories.md, and
 // others through which a client receives data that it did not request.
 func advisories() []Mutant {
 	return []Mutant{

@@ -27,6 +27,43 @@
 //
 // If a node responds before it has the entire body, its response is returned, the rest is not
 // sent, and the connection is closed afterwards.
+//
+// # Additions to Swift's backend protocol
+//
+// Release 0.4 and format version 14 add the following. Nodes of 0.3 and Python Swift can share a cluster with both.
+//
+//   - OPTIONS / with X-Backend-Device-History: 1: Returns, in JSON, when the node was in service and accepted deletions, for
+//     device labels. Sent to the replication address of up to 32 peers every reclaim_age/64, and not logged. Other nodes: the
+//     response has no body. The node counts towards a majority, but cannot show that a device is stale.
+//   - X-Backend-Hash, on every request of a proxy or internal client: Carries a fingerprint of the hash prefix and suffix. A
+//     storage server with another one responds with 503. Other nodes: ignored. Requests without it are served.
+//   - X-Backend-Proxy-Status, on one request of a proxy per second: Carries the proxy's port, ring versions and risky settings.
+//     The recon filter keeps it in memory for an hour, for apus health. Other nodes: ignored.
+//   - ring, proxies, risks, and each device's space and voters in /recon/whole/RING: The findings and capacity of apus health.
+//     Other nodes: Release 0.3 causes the warning earlier_release.
+//   - survey and ring in a VOTE query, newest_ring and has_data in its response: Before a strong partition gets its first voters,
+//     checks that no other device has its data or a newer ring. Other nodes: Release 0.3 takes it for a plain query, so the check
+//     is complete only once all nodes are upgraded.
+//   - resign and settle as the errand of a VOTE: End a former primary's membership, and record the winner of a race of
+//     conditional writes. Other nodes: refused, without harm.
+//   - reset as the errand of a VOTE: Begins a repair of voters. Other nodes: apus repair-voters refuses to begin.
+//   - retire as the errand of a VOTE, hands_over in its response, and handover and arrival in a roll, also in ballots (version
+//     14): Hand a vote over when a replica moves. Other nodes: ignored. In its partitions, a moving replica counts as down.
+//   - recruits in a roll (version 14): Let a sole voter catch up new replicas. Other nodes: ignored. They need repair-voters.
+//   - X-Backend-Voters, in a response with a vote; X-Backend-Ssync-Urgent (version 14): Name the voters to a proxy; exempt the
+//     last transfer of a handover from replication_concurrency. Other nodes: ignored. A proxy uses its ring's primaries.
+//   - want_index, digest and batch in a VOTE query; PARTITION/HASH in a versions call (version 14): Handle many partitions in one
+//     request. Other nodes: one request per partition.
+//   - splitting_voters, and with ?voters=packed packed_voters, in /recon/whole/RING (version 14): List voters in
+//     ballots/*/*.split, and cached ones. Other nodes: ignored.
+//   - X-Backend-Obj-Checksums, on a replicated PUT above 64 KiB (version 14): Announces a footer with the proxy's MD5 and CRC32C.
+//     Other nodes: ignored. It computes the MD5.
+//   - X-Backend-Follows-Posts, on an object PUT in a strong policy: Refuses the PUT if the object has the metadata of a later
+//     POST. Other nodes: ignored. The new object gets that metadata.
+//   - X-Backend-Device-Full, on a 507: Says that the server has stored nothing of a write, for lack of space. Other nodes: the
+//     client gets 503 instead of 507.
+//   - X-Backend-Listing-Filter, on a container GET: Selects the rows that a page of parts or uploads, or the search for a null
+//     version, needs. Other nodes: ignored. The proxy skips the other rows itself.
 package backend
 
 import (
