@@ -210,7 +210,7 @@ chart-test: build
 
 ##@ Benchmarks
 
-.PHONY: bench-list bench-aio bench-beside bench-iam bench-idle bench-managed bench-replicator
+.PHONY: bench-list bench-aio bench-beside bench-events bench-iam bench-idle bench-managed bench-replicator
 
 ## bench-list: list the benchmarks and what they need
 bench-list:
@@ -231,6 +231,7 @@ bench-console: ; $(call bench)
 bench-container: ; $(call bench)
 bench-ec: ; $(call bench)
 bench-encryption: build ; $(call bench)
+bench-events: build ; $(call bench)
 bench-failover: build ; $(call bench)
 bench-iam: ; $(call bench)
 bench-idle: build ; $(call bench)

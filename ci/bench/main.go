@@ -47,6 +47,7 @@ const (
 func benchmarks() []entry {
 	return []entry{
 		{name: "managed", summary: "S3 requests to a managed cluster with its defaults, beside --other or --against", needs: root + " iproute2", run: managed.Speed},
+		{name: "events", summary: "the cost and delay of event notifications in a managed cluster, and the draining of a backlog", needs: root + " iproute2", run: managed.Events},
 		{name: "idle", summary: "start-up, idle CPU time and logs of a managed cluster; takes 20 minutes", run: managed.Idle},
 		{name: "aio", summary: "PUT and GET through a cluster in one process", run: aio},
 		{name: "encryption", summary: "64 MiB objects with and without encryption", run: aio, flags: "--encryption --length 1s"},

@@ -15,10 +15,14 @@ import (
 
 // EnableVersioning enables versioning in the endpoint's bucket.
 func (e *Endpoint) EnableVersioning() error {
+	return e.Configure("versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+}
+
+// Configure stores a setting of the endpoint's bucket.
+func (e *Endpoint) Configure(subresource, document string) error {
 	c := e.client()
 	defer c.close()
-	const document = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-	_, err := e.expect(c, "PUT", "?versioning=", "", [][]byte{[]byte(document)}, 200, nil)
+	_, err := e.expect(c, "PUT", "?"+subresource+"=", "", [][]byte{[]byte(document)}, 200, nil)
 	return err
 }
 

@@ -1,5 +1,5 @@
 // Package managed measures a cluster as "apus cluster init" and "join" set it up: three machines with two disks
-// each. Speed measures its S3 requests, and Idle its start-up and its idle use.
+// each. Speed measures its S3 requests, Events their notifications, and Idle its start-up and its idle use.
 package managed
 
 import (
