@@ -124,3 +124,24 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations: {summary: Prometheus does not scrape 1 of the cluster's machines}
+
+  - name: a target that is down from the second minute, and one that works
+    interval: 1m
+    input_series:
+      - {series: 'swift_target_oldest_timestamp_seconds{instance="a", target="dead"}', values: '0 60x40'}
+      - {series: 'swift_target_oldest_timestamp_seconds{instance="a", target="fine"}', values: '0x40'}
+      - {series: 'swift_target_backlog{instance="a", target="dead"}', values: '0+3x40'}
+      - {series: 'swift_target_backlog_limit{instance="a", target="dead"}', values: '100x40'}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: SwiftEventsDelayed}
+      - eval_time: 26m
+        alertname: SwiftEventsDelayed
+        exp_alerts:
+          - exp_labels: {severity: ticket, target: dead}
+            exp_annotations: {summary: events have waited 25m 0s for the target dead}
+      - {eval_time: 26m, alertname: SwiftEventBacklogFull}
+      - eval_time: 30m
+        alertname: SwiftEventBacklogFull
+        exp_alerts:
+          - exp_labels: {severity: page, target: dead}
+            exp_annotations: {summary: the backlog of the target dead is at 90% of the limit at which writes are refused}

@@ -65,6 +65,20 @@ groups:
         annotations:
           summary: "container updates on {{ $labels.instance }} have been pending for {{ $value | humanizeDuration }}"
 
+      - alert: SwiftEventsDelayed
+        expr: max by (target) (time() - (swift_target_oldest_timestamp_seconds > 0)) > 900
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "events have waited {{ $value | humanizeDuration }} for the target {{ $labels.target }}"
+
+      - alert: SwiftEventBacklogFull
+        expr: max by (target) (swift_target_backlog / swift_target_backlog_limit) > 0.8
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "the backlog of the target {{ $labels.target }} is at {{ $value | humanizePercentage }} of the limit at which writes are refused"
+
       - alert: SwiftExpirerBehind
         expr: |
           max by (instance) (time() - swift_waiting_oldest_timestamp_seconds{queue="expirations"}

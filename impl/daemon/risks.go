@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"apus/impl/config"
+	"apus/impl/middleware"
+	"apus/impl/middleware/events"
 	"apus/impl/storage/health"
 )
 
@@ -44,8 +46,16 @@ func (p *buildEnv) risks() (out []string) {
 // describeProxy returns a function that returns the proxy's current value of health.ProxyHeader.
 func (p *buildEnv) describeProxy(port int64) func() string {
 	names, risks := p.kind.Rings(p.swift.Policies), p.risks()
+	notifier := middleware.Provided[*events.Service](p.info)
 	return func() string {
 		self := health.Proxy{Rings: map[string]int64{}, Risks: risks}
+		for _, r := range notifier.Reports() {
+			t := health.Target{Name: r.Name, Backlog: r.Backlog, Limit: r.Limit, Failing: r.Failing, LastError: r.LastError}
+			if !r.Oldest.IsZero() {
+				t.Oldest = health.UnixTimeOf(r.Oldest)
+			}
+			self.Targets = append(self.Targets, t)
+		}
 		for _, name := range names {
 			if r, err := p.rings.Ring(name); err == nil {
 				self.Rings[name] = r.Info().Version

@@ -28,6 +28,7 @@ type Status struct {
 	Problems []Problem // the warnings are last
 	Rings    []Ring
 	Capacity []health.Capacity
+	Targets  []health.Target
 	Nodes    []*Node // sorted by zone
 	// Moving counts the replicas of partitions that are not in their places yet.
 	Moving    int
@@ -136,7 +137,7 @@ func (s *Service) readStatus(ctx context.Context) (*Status, error) {
 		return nil, err
 	}
 	_, verdict, _ := strings.Cut(found.Verdict, ". ")
-	st := &Status{At: s.host.Clock.Now(), Healthy: found.Healthy, Verdict: verdict, Capacity: found.Capacity}
+	st := &Status{At: s.host.Clock.Now(), Healthy: found.Healthy, Verdict: verdict, Capacity: found.Capacity, Targets: found.Cluster.Targets()}
 	sv := survey{Status: st, nodes: map[place]*Node{}, lab: s.lab != nil, names: map[string]string{}}
 	for _, m := range managed.Machines {
 		sv.names[m.Address] = m.Name

@@ -15,6 +15,8 @@ import (
 	"apus/impl/client/iamapi"
 	"apus/impl/daemon"
 	"apus/impl/middleware/events"
+	"apus/impl/storage/health"
+	"apus/impl/tools/healthreport"
 	"apus/impl/web"
 	"apus/sim/scenario/harness"
 )
@@ -289,5 +291,31 @@ func TestListenerGetsTheWritesOfAllProxiesUntilItsKeyIsRevoked(t *testing.T) {
 		}
 		require.NoError(t, lines.Err())
 		require.Equal(t, "[s3:ObjectCreated:Put a1 s3:ObjectCreated:Put a2]", fmt.Sprint(got))
+	})
+}
+
+func TestHealthShowsTheBacklog(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		w.subscribe(200, rule(hookARN, allEvents))
+		w.hook.respond(func(received) int { return 503 })
+		w.s3(200, "PUT", "/data/k", "")
+		time.Sleep(time.Minute)
+		_, out := w.cluster.RunTool(w.ctx, "proxy1", healthreport.Run, "/etc/swift")
+		require.Regexp(t, `hook +1 +1,000,000 +1m\ds +the webhook has responded with 503`, out)
+		require.Contains(t, out, "warning: the target hook does not accept its events, of which 1 are waiting")
+	})
+}
+
+func TestNewTargetIsRefusedWhileAnEarlierReleaseServes(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		old := harness.Header{health.ProxyHeader: "port=8080"}
+		_ = harness.BackendRequest(w.ctx, w.cluster, "HEAD", "http://"+w.cluster.Nodes()[0].IP+":6201/d1/0/a/c", old) // it gets 404
+		add := func(name string) error {
+			return w.call(admin, nil, "PutTarget", "Target", name, "Url", w.hook.url, "Accounts", "*")
+		}
+		require.ErrorContains(t, add("new"), "earlier release")
+		require.NoError(t, add("hook"), "an existing target can be corrected")
+		time.Sleep(6 * time.Minute)
+		require.NoError(t, add("new"))
 	})
 }

@@ -27,6 +27,7 @@ type Service struct {
 	host    *host.Host
 	next    web.Handler
 	proxy   web.Handler // the app, for the queues
+	rings   middleware.Rings
 	metrics *event.Sink
 	common  *info.Common
 	// iam returns the service of the iam filter, or nil if the pipeline has none.
@@ -47,7 +48,7 @@ type Service struct {
 // New builds the filter, and provides the Service to the other filters.
 func New(env *middleware.Env) web.Filter {
 	s := &Service{
-		host: env.Host, proxy: env.Proxy, metrics: env.Events, common: &info.Common{Policies: env.Swift.Policies}, targetsChanged: newSignal(),
+		host: env.Host, proxy: env.Proxy, rings: env.Rings, metrics: env.Events, common: &info.Common{Policies: env.Swift.Policies}, targetsChanged: newSignal(),
 		iam: sync.OnceValue(func() *iam.Service { return middleware.Provided[*iam.Service](env.Info) }),
 		id:  sync.OnceValue(func() string { return strings.ToLower(randomName()) }),
 	}

@@ -156,13 +156,23 @@ func (s *Service) putTarget(ctx context.Context, name string, params url.Values)
 		return nil, iamapi.Errorf("ValidationError", "The target %q is invalid: %v.", name, err)
 	}
 	to.Close()
-	others, err := s.targets(ctx)
-	if err != nil {
+	if err := s.admitTarget(ctx, name); err != nil {
 		return nil, err
-	} else if len(slices.DeleteFunc(others, func(o Target) bool { return o.Removed || o.Name == name })) >= MaxTargets {
-		return nil, iamapi.Errorf("LimitExceeded", "A cluster can have %d targets; remove one first.", MaxTargets)
 	}
 	return Report{Name: t.Name, Type: t.Type(), Address: t.Address(), Accounts: t.Accounts, Limit: t.Limit}, s.storeTarget(ctx, t)
+}
+
+// admitTarget returns an error if a name is that of a new target, and the cluster cannot have one now.
+func (s *Service) admitTarget(ctx context.Context, name string) error {
+	all, err := s.targets(ctx)
+	all = slices.DeleteFunc(all, func(t Target) bool { return t.Removed })
+	switch {
+	case err != nil, slices.ContainsFunc(all, func(t Target) bool { return t.Name == name }):
+		return err
+	case len(all) >= MaxTargets:
+		return iamapi.Errorf("LimitExceeded", "A cluster can have %d targets; remove one first.", MaxTargets)
+	}
+	return s.checkReleases(ctx)
 }
 
 func (s *Service) storeTarget(ctx context.Context, t Target) error {

@@ -31,6 +31,8 @@ const (
 	VotersGrowing     FindingKind = "voters_growing"
 	VotersIncomplete  FindingKind = "voters_incomplete"
 	DevicesFull       FindingKind = "devices_full"
+	TargetFull        FindingKind = "target_full"
+	TargetFailing     FindingKind = "target_failing"
 	RiskySetting      FindingKind = "risky_setting"
 	EarlierRelease    FindingKind = "earlier_release"
 )
@@ -38,7 +40,8 @@ const (
 // bySeverity lists the kinds of findings, the most serious first.
 var bySeverity = [...]FindingKind{
 	VotersLost, VotersUnreachable, VotersRepairing, VotersMissing, VotersOutdated,
-	ProxyHashDiffers, RingsDiffer, ProxyRingsDiffer, VotersIncomplete, VotersMoving, VotersGrowing, DevicesFull, RiskySetting, EarlierRelease,
+	ProxyHashDiffers, RingsDiffer, ProxyRingsDiffer, VotersIncomplete, VotersMoving, VotersGrowing, DevicesFull,
+	TargetFull, TargetFailing, RiskySetting, EarlierRelease,
 }
 
 // Finding is something other than a replica that keeps clients from being served, or may do so.
@@ -60,7 +63,7 @@ func (c *Cluster) Findings() []Finding {
 		r := &c.Rings[i]
 		out = append(append(out, r.VoterFindings(c.Voting(r))...), r.ringFindings(proxies)...)
 	}
-	out = append(append(out, c.hashFindings(proxies)...), c.warnings(proxies)...)
+	out = append(out, slices.Concat(c.hashFindings(proxies), c.warnings(proxies), c.targetFindings(proxies))...)
 	rank := func(f Finding) int {
 		if f.Warning {
 			return len(bySeverity) + slices.Index(bySeverity[:], f.Kind)

@@ -19,7 +19,7 @@ import (
 
 // ProxyHeader holds a proxy's description of itself, which it adds to some of its requests. No ring lists
 // the proxies, so they are known only to the storage servers that have received one. The value is a query
-// string with "port", "risk" and, for the version of each ring, "ring.NAME".
+// string with "port", "risk", "events", "target" and, for the version of each ring, "ring.NAME".
 const ProxyHeader = "X-Backend-Proxy-Status"
 
 // Proxy describes a proxy at the time of one of its requests.
@@ -31,13 +31,16 @@ type Proxy struct {
 	Risks []string `json:"risks,omitempty"`
 	// Hash is the request's swift.BackendHash.
 	Hash string `json:"hash,omitempty"`
+	// Events reports that its writes give event notifications.
+	Events  bool     `json:"events,omitempty"`
+	Targets []Target `json:"targets,omitempty"`
 }
 
 func (p Proxy) age() time.Duration { return time.Duration(p.Age * float64(time.Second)) }
 
 // Header returns the value of ProxyHeader for a proxy that listens on a port.
 func (p Proxy) Header(port int64) string {
-	q := url.Values{"port": {strconv.FormatInt(port, 10)}, "risk": p.Risks}
+	q := url.Values{"port": {strconv.FormatInt(port, 10)}, "risk": p.Risks, "events": {"1"}, "target": encodeTargets(p.Targets)}
 	for name, version := range p.Rings {
 		q.Set("ring."+name, strconv.FormatInt(version, 10))
 	}
@@ -74,7 +77,7 @@ func (ps *Proxies) Note(remote string, h http.Header) {
 		remote = ip
 	}
 	p := Proxy{Addr: net.JoinHostPort(remote, strconv.FormatUint(port, 10)), Rings: map[string]int64{}, Risks: q["risk"]}
-	p.Hash = h.Get(swift.BackendHash)
+	p.Hash, p.Events, p.Targets = h.Get(swift.BackendHash), q.Has("events"), decodeTargets(q["target"])
 	for key := range q {
 		name, isRing := strings.CutPrefix(key, "ring.")
 		if version, err := strconv.ParseInt(q.Get(key), 10, 64); isRing && err == nil {
@@ -109,6 +112,11 @@ func (c *Cluster) proxies() (all []Proxy) {
 			all = append(all, r.Nodes[addr].Proxies...)
 		}
 	}
+	return latestOfEach(all)
+}
+
+// latestOfEach returns the newest description of each proxy, sorted by address. It reorders all.
+func latestOfEach(all []Proxy) []Proxy {
 	slices.SortStableFunc(all, func(a, b Proxy) int { return cmp.Or(cmp.Compare(a.Addr, b.Addr), cmp.Compare(a.Age, b.Age)) })
 	return slices.CompactFunc(all, func(a, b Proxy) bool { return a.Addr == b.Addr })
 }

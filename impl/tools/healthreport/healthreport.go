@@ -26,7 +26,8 @@ const help = `Usage: apus health [options] [DIR...]
 Reports whether every replica of every account, container and object is present, current and
 readable, based on what the replicators and auditors of all nodes have recorded. It also checks
 that all partitions have their voters and that nodes and proxies have the same rings, and shows
-the capacity of each storage policy. DIR contains swift.conf and the rings (default /etc/swift).
+the capacity of each storage policy and the backlog of each target of event notifications.
+DIR contains swift.conf and the rings (default /etc/swift).
 Run it on any machine that can reach the storage nodes. "apus whole" is an alias.
 
 The exit status is 0 if the cluster is healthy, 1 if it is degraded or its state is unknown,
@@ -198,6 +199,7 @@ type result struct {
 	Rings    []health.Report   `json:"rings"`
 	Findings []health.Finding  `json:"findings"`
 	Capacity []health.Capacity `json:"capacity"`
+	Targets  []health.Target   `json:"targets,omitempty"`
 
 	cluster *health.Cluster
 }
@@ -239,7 +241,7 @@ func checkCluster(ctx context.Context, h *host.Host, dir string, want criteria) 
 		r.Rings = append(r.Rings, report)
 		r.Healthy = r.Healthy && report.Healthy
 	}
-	r.Findings, r.Capacity = c.Findings(), c.Capacity()
+	r.Findings, r.Capacity, r.Targets = c.Findings(), c.Capacity(), c.Targets()
 	if r.Healthy = r.Healthy && r.failure() == nil; r.Healthy {
 		for _, report := range r.Rings {
 			r.AsOf = earliest(r.AsOf, report.Compared, report.Audited)

@@ -1,6 +1,7 @@
 package healthreport
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -19,6 +20,7 @@ func (r *result) print(out io.Writer, verbose bool) {
 	r.printCheckTimes(out)
 	r.printTotals(out)
 	printCapacity(out, r.Capacity)
+	r.printTargets(out)
 	for _, f := range r.Findings {
 		printFinding(out, &f)
 	}
@@ -124,6 +126,22 @@ func printCapacity(out io.Writer, all []health.Capacity) {
 	if slices.ContainsFunc(all, func(c health.Capacity) bool { return c.Shared }) {
 		fmt.Fprintln(out, "A device that several policies share counts in each of them.")
 	}
+}
+
+func (r *result) printTargets(out io.Writer) {
+	if len(r.Targets) == 0 {
+		return
+	}
+	w := table(out)
+	fmt.Fprintln(w, "\ntarget\tbacklog\tlimit\toldest event\t  last error")
+	for _, t := range r.Targets {
+		age := "-"
+		if t.Oldest > 0 {
+			age = (time.Duration(max(r.Now-t.Oldest, 0)) * time.Second).String()
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t  %s\n", t.Name, formatCount(t.Backlog), formatCount(t.Limit), age, cmp.Or(t.LastError, "-"))
+	}
+	_ = w.Flush() // terminal output
 }
 
 func printFinding(out io.Writer, f *health.Finding) {

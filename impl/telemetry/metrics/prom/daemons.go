@@ -13,9 +13,10 @@ import (
 type daemonGauges struct {
 	now func() time.Time
 
-	start, end, duration          *prometheus.GaugeVec // by server
-	waiting, oldest               *prometheus.GaugeVec // by queue
-	usable, full, size, available *prometheus.GaugeVec // by server and device
+	start, end, duration           *prometheus.GaugeVec // by server
+	waiting, oldest                *prometheus.GaugeVec // by queue
+	usable, full, size, available  *prometheus.GaugeVec // by server and device
+	backlog, limit, first, failing *prometheus.GaugeVec // by target
 }
 
 func newGauges(registry *prometheus.Registry, name, help string, labels ...string) *prometheus.GaugeVec {
@@ -36,6 +37,10 @@ func newDaemonGauges(r *prometheus.Registry, now func() time.Time) *daemonGauges
 		full:      newGauges(r, "swift_device_full", "Whether the device rejects writes for lack of space.", "server", "device"),
 		size:      newGauges(r, "swift_device_size_bytes", "Size of the device.", "server", "device"),
 		available: newGauges(r, "swift_device_available_bytes", "Free space on the device, including fallocate_reserve.", "server", "device"),
+		backlog:   newGauges(r, "swift_target_backlog", "Event notifications that wait for the target.", "target"),
+		limit:     newGauges(r, "swift_target_backlog_limit", "Backlog at which writes are refused.", "target"),
+		first:     newGauges(r, "swift_target_oldest_timestamp_seconds", "Unix time at which the oldest waiting event was queued; 0 if there is none.", "target"),
+		failing:   newGauges(r, "swift_target_failing", "Whether the last attempt to deliver events has failed.", "target"),
 	}
 }
 
@@ -53,6 +58,17 @@ func (d *daemonGauges) recordPass(server string, e event.Pass) {
 func (d *daemonGauges) recordQueue(e event.Waiting) {
 	d.waiting.WithLabelValues(e.Queue).Set(float64(e.Things))
 	d.oldest.WithLabelValues(e.Queue).Set(float64(e.Oldest))
+}
+
+func (d *daemonGauges) recordTarget(e event.Target) {
+	values := [...]float64{float64(e.Backlog), float64(e.Limit), float64(e.Oldest), boolToFloat(e.Failing)}
+	for i, g := range [...]*prometheus.GaugeVec{d.backlog, d.limit, d.first, d.failing} {
+		if e.Removed {
+			g.DeleteLabelValues(e.Name)
+		} else {
+			g.WithLabelValues(e.Name).Set(values[i])
+		}
+	}
 }
 
 // exportedDevices is the set of devices that is currently exported for one server.

@@ -28,6 +28,9 @@
 //	swift_pass_duration_seconds{server}                          duration of that pass
 //	swift_waiting{queue}                                         async_updates or expirations left after the last pass
 //	swift_waiting_oldest_timestamp_seconds{queue}                when the oldest became due; 0: queue is empty
+//	swift_target_backlog, swift_target_backlog_limit{target}     event notifications; every proxy reports every target
+//	swift_target_oldest_timestamp_seconds{target}                when the oldest was queued; 0: there is none
+//	swift_target_failing{target}                                 1: the last attempt to deliver them has failed
 //	swift_statsd_lost_total                                      metrics that could not be sent to log_statsd_host
 //	swift_assertion_failures_total                               bugs that the process has noticed in itself
 //
@@ -172,6 +175,7 @@ func (m *Metrics) Sink(daemon string) *event.Sink {
 		NodeError: func(e event.NodeError) { m.nodeErrors.WithLabelValues(e.Node).Inc() },
 		Pass:      func(e event.Pass) { m.daemons.recordPass(daemon, e) },
 		Waiting:   m.daemons.recordQueue,
+		Target:    m.daemons.recordTarget,
 		Devices:   func(e event.Devices) { m.forgetCopies(m.daemons.recordDevices(daemon, previous, e)) },
 		Timing: func(e event.Timing) {
 			m.timing.WithLabelValues(m.eventLabels(cmp.Or(e.Scope, daemon), e.Name)...).Observe(e.Duration.Seconds())

@@ -1,0 +1,60 @@
+package events
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"apus/impl/client/backend"
+	"apus/impl/client/iamapi"
+	"apus/impl/lib/panics"
+	"apus/impl/storage/health"
+)
+
+const (
+	// maxWitnesses is the number of container servers that are asked which proxies they have seen.
+	maxWitnesses   = 8
+	witnessTimeout = 3 * time.Second
+	maxNodeStatus  = 64 << 20
+)
+
+// checkReleases returns an error if a proxy of an earlier release has been serving, because its writes would give no events. No ring
+// lists the proxies, so it asks container servers. One that does not respond proves nothing, and Python Swift's proxies are never seen.
+func (s *Service) checkReleases(ctx context.Context) error {
+	r, err := s.rings.Ring("container")
+	if err != nil {
+		return err
+	}
+	var addrs []string
+	for _, d := range r.Devices() {
+		if len(addrs) < maxWitnesses && !slices.Contains(addrs, d.Addr()) {
+			addrs = append(addrs, d.Addr())
+		}
+	}
+	client := backend.New(s.host.NodeNet(), backend.Config{ConnTimeout: witnessTimeout, NodeTimeout: witnessTimeout})
+	defer client.Close()
+	seen := make([][]health.Proxy, len(addrs))
+	var g panics.Group
+	for i, addr := range addrs {
+		g.Go(func() error {
+			resp, err := client.Do(ctx, &backend.Request{Method: http.MethodGet, Addr: addr, Path: "/recon/whole/container", RawQuery: health.PackedQuery, Header: http.Header{}})
+			if err != nil {
+				return err
+			}
+			var status struct{ Proxies []health.Proxy }
+			text, err := resp.ReadAll(maxNodeStatus)
+			if err == nil && json.Unmarshal(text, &status) == nil {
+				seen[i] = status.Proxies
+			}
+			return err
+		})
+	}
+	_ = g.Wait() // see above
+	if old := health.WithoutEvents(slices.Concat(seen...)); len(old) > 0 {
+		return iamapi.Errorf("OperationFailed", "The proxies %s, or the storage nodes that they use, run an earlier release, whose writes give no events. Finish the upgrade first.", strings.Join(old, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,101 @@
+package health
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Target is the state of a target of event notifications, as a proxy has seen it.
+type Target struct {
+	Name    string `json:"name"`
+	Backlog int64  `json:"backlog"`
+	Limit   int64  `json:"limit"`
+	// Oldest is when the oldest event was queued, or 0 if there is none.
+	Oldest UnixTime `json:"oldest,omitempty"`
+	// Failing reports that the last attempt has failed, with LastError.
+	Failing   bool   `json:"failing,omitempty"`
+	LastError string `json:"last_error,omitempty"`
+}
+
+const (
+	// maxTargetsText keeps ProxyHeader below the servers' limit on a header.
+	maxTargetsText = 4000
+	maxErrorText   = 200
+)
+
+// encodeTargets returns as many targets as fit into ProxyHeader, first those with the largest backlogs.
+func encodeTargets(targets []Target) (values []string) {
+	size := 0
+	for _, t := range slices.SortedStableFunc(slices.Values(targets), func(a, b Target) int { return cmp.Compare(b.Backlog, a.Backlog) }) {
+		t.LastError = t.LastError[:min(len(t.LastError), maxErrorText)]
+		text, _ := json.Marshal(t) // plain data
+		if size += len("&target=") + len(url.QueryEscape(string(text))); size > maxTargetsText {
+			break
+		}
+		values = append(values, string(text))
+	}
+	return values
+}
+
+func decodeTargets(values []string) (targets []Target) {
+	for _, text := range values {
+		var t Target
+		if json.Unmarshal([]byte(text), &t) == nil { // a target has chosen part of the error, which is shown in terminals
+			t.LastError = strings.Map(func(r rune) rune { return map[bool]rune{true: r, false: '?'}[unicode.IsPrint(r)] }, t.LastError)
+			targets = append(targets, t)
+		}
+	}
+	return targets
+}
+
+// Targets returns the targets by name, according to the running proxy that has reported any most recently.
+func (c *Cluster) Targets() []Target {
+	proxies := slices.DeleteFunc(c.proxies(), func(p Proxy) bool { return len(p.Targets) == 0 || p.age() > proxyTimeout })
+	if len(proxies) == 0 {
+		return nil
+	}
+	last := slices.MinFunc(proxies, func(a, b Proxy) int { return cmp.Compare(a.Age, b.Age) })
+	return slices.SortedFunc(slices.Values(last.Targets), func(a, b Target) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+// WithoutEvents returns the addresses of the running proxies that are of a release without event notifications. all
+// may describe a proxy several times. A node of such a release reports every proxy as one.
+func WithoutEvents(all []Proxy) (addrs []string) {
+	for _, p := range latestOfEach(all) {
+		if !p.Events && p.age() <= proxyTimeout {
+			addrs = append(addrs, p.Addr)
+		}
+	}
+	return addrs
+}
+
+// targetFindings returns warnings only, because a target is no part of the cluster.
+func (c *Cluster) targetFindings(proxies []Proxy) (out []Finding) {
+	targets := c.Targets()
+	for _, t := range targets {
+		f := Finding{Kind: TargetFailing, Warning: true, Remedy: "Repair the target, or correct its address with \"apus target add\". \"apus target discard\" drops its backlog."}
+		switch {
+		case t.Backlog >= t.Limit:
+			f.Kind, f.Text = TargetFull, fmt.Sprintf("the target %s has reached its limit of %d events, so the writes that would give it one get 503", t.Name, t.Limit)
+		case t.Failing:
+			f.Text = fmt.Sprintf("the target %s does not accept its events, of which %d are waiting", t.Name, t.Backlog)
+		default:
+			continue
+		}
+		if t.Failing {
+			f.Text += ": " + t.LastError
+		}
+		out = append(out, f)
+	}
+	if old := WithoutEvents(proxies); len(old) > 0 && len(targets) > 0 {
+		out = append(out, Finding{
+			Kind: EarlierRelease, Warning: true, Nodes: old, Remedy: "Upgrade them and the storage nodes.", Text: "some proxies run an earlier release, whose writes give no events",
+		})
+	}
+	return out
+}
