@@ -48,7 +48,7 @@ func (p *buildEnv) describeProxy(port int64) func() string {
 	names, risks := p.kind.Rings(p.swift.Policies), p.risks()
 	notifier := middleware.Provided[*events.Service](p.info)
 	return func() string {
-		self := health.Proxy{Rings: map[string]int64{}, Risks: risks}
+		self := health.Proxy{Rings: map[string]int64{}, Risks: risks, Events: true}
 		for _, r := range notifier.Reports() {
 			t := health.Target{Name: r.Name, Backlog: r.Backlog, Limit: r.Limit, Failing: r.Failing, LastError: r.LastError}
 			if !r.Oldest.IsZero() {

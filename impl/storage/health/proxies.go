@@ -40,7 +40,10 @@ func (p Proxy) age() time.Duration { return time.Duration(p.Age * float64(time.S
 
 // Header returns the value of ProxyHeader for a proxy that listens on a port.
 func (p Proxy) Header(port int64) string {
-	q := url.Values{"port": {strconv.FormatInt(port, 10)}, "risk": p.Risks, "events": {"1"}, "target": encodeTargets(p.Targets)}
+	q := url.Values{"port": {strconv.FormatInt(port, 10)}, "risk": p.Risks, "target": encodeTargets(p.Targets)}
+	if p.Events {
+		q.Set("events", "1")
+	}
 	for name, version := range p.Rings {
 		q.Set("ring."+name, strconv.FormatInt(version, 10))
 	}
