@@ -73,6 +73,7 @@ type buildEnv struct {
 	info           *middleware.Capabilities                                    // of the last one
 	newConsole     func(ConsoleEnv) (Console, error)                           // may be nil
 	consoleAddress string
+	targetsAccount string
 }
 
 // Daemon is one configured daemon.
@@ -150,7 +151,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	p := &buildEnv{
 		kind: kind, host: h, filterHost: &all, conf: file, own: own, swift: common, newConnGrace: g.NewConnGrace, drainTimeout: g.DrainTimeout,
 		metrics: o.metrics, events: o.metrics.Section(own, ""), log: h.Log, front: g.Front, between: g.Between, filters: &o.filters, guard: guard,
-		identity: identity, newConsole: g.Console, consoleAddress: g.ConsoleAddress,
+		identity: identity, newConsole: g.Console, consoleAddress: g.ConsoleAddress, targetsAccount: g.TargetsAccount,
 	}
 	p.openRings(swiftDir)
 	if o.prometheus != nil {

@@ -43,6 +43,8 @@ type Group struct {
 	// Console builds the console of a proxy that has an address for one. ConsoleAddress, if not empty, replaces that in the file.
 	Console        func(ConsoleEnv) (Console, error)
 	ConsoleAddress string
+	// TargetsAccount, if not empty, is the account whose administrators manage the targets of event notifications, as reseller administrators do.
+	TargetsAccount string
 	// Between, if not nil, wraps the handler that each filter passes its requests to.
 	Between func(h *host.Host, kind Kind, next web.Handler) web.Handler
 	// ClusterIP and Agent are set on a machine of a managed cluster: its address there, and the source of its agent's metrics.

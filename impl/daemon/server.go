@@ -161,6 +161,7 @@ func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, w
 		Lifecycle: p.filters, Risks: p.risks(), WrapServer: func(f web.Filter) { p.outermost = append(p.outermost, f) },
 	}
 	p.info = env.Info
+	env.Info.Provide(events.AdminAccount(p.targetsAccount))
 	a, err := buildApp(p, last, env.Info)
 	if err != nil {
 		return nil, nil, err

@@ -24,11 +24,12 @@ const source = "EV" // identifies sub-requests in logs
 
 // Service is the filter. In a pipeline with the iam filter it also manages the targets, and delivers their events.
 type Service struct {
-	host    *host.Host
-	next    web.Handler
-	proxy   web.Handler // the app, for the queues
-	metrics *event.Sink
-	common  *info.Common
+	host     *host.Host
+	next     web.Handler
+	proxy    web.Handler // the app, for the queues
+	metrics  *event.Sink
+	common   *info.Common
+	provided *middleware.Capabilities
 	// iam returns the service of the iam filter, or nil if the pipeline has none.
 	iam func() *iam.Service
 	// id names this process in leases, and as the destination of its listeners' events.
@@ -47,7 +48,7 @@ type Service struct {
 // New builds the filter, and provides the Service to the other filters.
 func New(env *middleware.Env) web.Filter {
 	s := &Service{
-		host: env.Host, proxy: env.Proxy, metrics: env.Events, common: &info.Common{Policies: env.Swift.Policies}, targetsChanged: newSignal(),
+		host: env.Host, proxy: env.Proxy, metrics: env.Events, provided: env.Info, common: &info.Common{Policies: env.Swift.Policies}, targetsChanged: newSignal(),
 		iam: sync.OnceValue(func() *iam.Service { return middleware.Provided[*iam.Service](env.Info) }),
 		id:  sync.OnceValue(func() string { return strings.ToLower(randomName()) }),
 	}

@@ -13,6 +13,7 @@ import (
 
 	"apus/impl/client/iamapi"
 	"apus/impl/client/target"
+	"apus/impl/middleware"
 	"apus/impl/middleware/iam"
 	"apus/impl/middleware/iam/directory"
 	"apus/impl/queue/rows"
@@ -41,6 +42,9 @@ type Target struct {
 }
 
 var validName = regexp.MustCompile(`^[a-z0-9_][a-z0-9_.-]{0,63}$`)
+
+// IsTargetName reports whether a name in lower case is valid for a target.
+func IsTargetName(name string) bool { return validName.MatchString(name) }
 
 func recordOf(name string) directory.Name { return directory.Name{Kind: directory.Target, Name: name} }
 
@@ -104,8 +108,11 @@ func (s *Service) Actions() []string {
 	return []string{"PutTarget", "ListTargets", "DiscardEvents", "DeleteTarget"}
 }
 
-// AdminAccount implements iam.Operations. Only reseller administrators manage targets.
-func (s *Service) AdminAccount() string { return "" }
+// AdminAccount names an account whose administrators manage targets too. Only an all-in-one cluster provides one.
+type AdminAccount string
+
+// AdminAccount implements iam.Operations. Without a provided [AdminAccount], only reseller administrators manage targets.
+func (s *Service) AdminAccount() string { return string(middleware.Provided[AdminAccount](s.provided)) }
 
 // Run implements iam.Operations.
 func (s *Service) Run(ctx context.Context, action string, params url.Values, _ string) (any, error) {
