@@ -63,14 +63,15 @@ type Cluster struct {
 	mu        sync.Mutex // serializes starting and stopping, and guards the fields below
 	proxy     *node
 	nodes     []*node
-	hasVoters bool // every node has run establishVoters
+	listeners sync.WaitGroup // the goroutines of Events
+	hasVoters bool           // every node has run establishVoters
 }
 
 // maxSpares is the number of idle SQLite connections that the daemons of a cluster share.
 const maxSpares = 64
 
-// Start starts a cluster, and returns when it serves requests and its buckets exist. ctx limits
-// only the startup. The caller must call Close.
+// Start starts a cluster, and returns when it serves requests and its buckets and targets exist. ctx
+// limits only the startup. The caller must call Close.
 func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -139,7 +140,7 @@ func (c *Cluster) start(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return c.registerTargets(ctx)
 }
 
 // openStorage creates or opens the cluster's files, and completes c.config.
@@ -199,6 +200,7 @@ func (c *Cluster) Close() error {
 	c.cancel()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.listeners.Wait()
 	c.client.CloseIdleConnections()
 	errs := []error{stop(c.proxy), stop(c.nodes...)} // the proxy's last requests need the nodes
 	c.spares.Close()

@@ -25,6 +25,9 @@ type Config struct {
 	// Users replace the default users, minioadmin:minioadmin and Swift's test users. In an existing
 	// directory they are added for this run.
 	Users []User
+	// Targets are registered for all accounts, whether or not they can be reached yet. In an existing
+	// directory they replace the settings of targets with the same names, and other targets stay.
+	Targets []Target
 	// Region is the only S3 region for which clients may sign. If it is empty, the cluster accepts
 	// any region and reports us-east-1.
 	Region string
@@ -132,7 +135,7 @@ func (c Config) Validate() error {
 	if c.DrainTimeout < 0 {
 		return invalid("DrainTimeout", "must not be negative; was %v", c.DrainTimeout)
 	}
-	return cmp.Or(c.validateUsers(), c.validateProxy(), c.validateStorage(), c.validateCoding())
+	return cmp.Or(c.validateUsers(), c.validateTargets(), c.validateProxy(), c.validateStorage(), c.validateCoding())
 }
 
 func (c *Config) validateProxy() error {

@@ -29,6 +29,7 @@ func (c *Cluster) startProxy(ctx context.Context, certificate []byte) (err error
 			return err
 		}
 	}
+	c.shared.TargetsAccount = s3User.Account
 	d, err := g.Add(h, daemon.ProxyServer, conf)
 	if err != nil {
 		return err
