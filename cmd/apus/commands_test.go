@@ -39,14 +39,14 @@ func TestCommandsPage(t *testing.T) {
 	require.ElementsMatch(t, commands, here)
 }
 
-func TestHelpBeginsWithFiveCommands(t *testing.T) {
+func TestHelpBeginsWithTheMainCommands(t *testing.T) {
 	_, rest, _ := strings.Cut(rootCommand().UsageString(), "Examples:")
 	lines := strings.Split(strings.Split(rest, "\n\n")[1], "\n")
 	var names []string
 	for _, line := range lines[1:] {
 		names = append(names, strings.Fields(line)[0])
 	}
-	require.Equal(t, []string{"aio", "cluster", "health", "key", "user"}, names)
+	require.Equal(t, []string{"aio", "cluster", "health", "key", "target", "user"}, names)
 }
 
 // A new command is listed among Swift's tools until helpGroup names it.

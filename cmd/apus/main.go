@@ -101,7 +101,7 @@ func rootCommand() *cobra.Command {
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.AddCommand(aioCommand(), manual.Command(root))
-	root.AddCommand(usercmd.Commands(usercmd.Environment{Getenv: os.Getenv, Local: localProxy, Out: terminal.Safe(os.Stdout)})...)
+	root.AddCommand(usercmd.Commands(usercmd.Environment{Getenv: os.Getenv, Local: localProxy, In: os.Stdin, Out: terminal.Safe(os.Stdout)})...)
 	addSystemCommands(root)
 	groupCommands(root)
 	for _, c := range append(root.Commands(), root) {

@@ -1,4 +1,4 @@
-// Package usercmd implements "apus user" and "apus key", which are clients of the iam filter.
+// Package usercmd implements "apus user", "apus key" and "apus target", which are clients of the iam filter.
 package usercmd
 
 import (
@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -23,6 +24,7 @@ type Environment struct {
 	Getenv func(name string) string
 	// Local returns this machine's proxy. Its endpoint is empty if the machine is in no managed cluster.
 	Local func() (Proxy, error)
+	In    io.Reader // for confirmations
 	Out   io.Writer
 }
 
@@ -49,6 +51,7 @@ type session struct {
 	policies, buckets, files []string
 	readOnly                 bool
 	bucket, expires          string
+	target                   targetOptions
 }
 
 // report is the result of a command: a value for --json, and a text whose columns are separated by tabs.
@@ -63,7 +66,7 @@ const connectionHelp = `The endpoint is --endpoint, AWS_ENDPOINT_URL_S3 or AWS_E
 AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, and AWS_CA_BUNDLE names a file of CA certificates.
 Without an endpoint, a machine of a managed cluster uses its own proxy and, by default, the user admin.`
 
-// Commands returns the commands "user" and "key".
+// Commands returns the commands "user", "key" and "target".
 func Commands(env Environment) []*cobra.Command {
 	s := &session{Environment: env}
 	user := group("user", "Manage users, their rights, accounts and quotas",
@@ -90,13 +93,16 @@ func Commands(env Environment) []*cobra.Command {
 		s.command("disable USER KEY", "Refuse an access key", changeKey("UpdateAccessKey", "Disabled", iamapi.Inactive)),
 		s.command("enable USER KEY", "Accept a disabled access key again", changeKey("UpdateAccessKey", "Enabled", iamapi.Active)),
 		s.command("delete USER KEY", "Delete an access key", changeKey("DeleteAccessKey", "Deleted", "")))
-	for _, c := range []*cobra.Command{user, key} {
+	all := []*cobra.Command{user, key, s.targetCommand()}
+	for _, c := range all {
 		c.Long = c.Short + ".\n\n" + connectionHelp
 		c.PersistentFlags().StringVar(&s.client.Endpoint, "endpoint", "", "`URL` of a proxy")
-		c.PersistentFlags().StringVar(&s.client.Account, "account", "", "act in another `ACCOUNT`, as a reseller administrator")
 		c.PersistentFlags().BoolVar(&s.json, "json", false, "print the result as JSON")
 	}
-	return []*cobra.Command{user, key}
+	for _, c := range []*cobra.Command{user, key} {
+		c.PersistentFlags().StringVar(&s.client.Account, "account", "", "act in another `ACCOUNT`, as a reseller administrator")
+	}
+	return all
 }
 
 func (s *session) policyFlags(f *pflag.FlagSet) {
@@ -184,10 +190,15 @@ func (s *session) print(r report) error {
 	return errors.Join(err, t.Flush())
 }
 
-// row returns a line of a table.
+// row returns a line of a table. It replaces control characters, on which tabwriter would act.
 func row(cells ...string) string {
 	for i, cell := range cells {
-		cells[i] = cmp.Or(strings.NewReplacer("\t", "?", "\n", "?").Replace(cell), "-")
+		cells[i] = cmp.Or(strings.Map(func(r rune) rune {
+			if unicode.IsControl(r) {
+				return '?'
+			}
+			return r
+		}, cell), "-")
 	}
 	return strings.Join(cells, "\t") + "\n"
 }

@@ -28,6 +28,7 @@ type shell struct {
 	t           *testing.T
 	env         map[string]string
 	local       string
+	input       string
 	certificate []byte
 }
 
@@ -50,7 +51,7 @@ func (s shell) as(key, secret string) shell {
 func (s shell) try(line string) (string, error) {
 	var out strings.Builder
 	root := &cobra.Command{Use: "apus", SilenceUsage: true, SilenceErrors: true}
-	root.AddCommand(Commands(Environment{Getenv: func(name string) string { return s.env[name] }, Out: &out, Local: func() (Proxy, error) {
+	root.AddCommand(Commands(Environment{Getenv: func(name string) string { return s.env[name] }, In: strings.NewReader(s.input), Out: &out, Local: func() (Proxy, error) {
 		return Proxy{s.local, iamapi.Credentials{AccessKeyID: "admin:admin", SecretAccessKey: "admin"}, s.certificate}, nil
 	}})...)
 	root.SetArgs(strings.Split(line, " "))
