@@ -25,6 +25,7 @@ type aioOptions struct {
 	users      []string
 	userLimits []string
 	buckets    []string
+	targets    []string
 	faults     string
 	asJSON     bool
 	healthy    bool
@@ -52,8 +53,9 @@ func aioCommand() *cobra.Command {
 			"MINIO_ROOT_PASSWORD, or MINIO_ACCESS_KEY and MINIO_SECRET_KEY. MINIO_DEFAULT_BUCKETS and\n" +
 			"S3_BUCKETS name additional buckets. MINIO_REGION, APUS_CONSISTENCY, APUS_TLS, APUS_FAULTS\n" +
 			"and APUS_SEED correspond to the flags of those names. APUS_USERS and APUS_LIMIT_USERS hold\n" +
-			"additional values of --user and --limit-user, separated by spaces. Each variable can be\n" +
-			"read from the file that NAME_FILE names, and all from MINIO_CONFIG_ENV_FILE.",
+			"additional values of --user and --limit-user, separated by spaces, and APUS_TARGETS those\n" +
+			"of --target. MINIO_NOTIFY_WEBHOOK_*, _KAFKA_* and _AMQP_* define further targets. Each\n" +
+			"variable can be read from the file that NAME_FILE names, and all from MINIO_CONFIG_ENV_FILE.",
 		Example: "  apus aio\n  apus aio /tmp/swift --port 0 --json\n" +
 			"  apus aio --memory --port 9000 --user minioadmin:minioadmin --bucket test\n" +
 			"  apus aio --memory --faults rough --seed 7",
@@ -91,6 +93,7 @@ func (o *aioOptions) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.limit, "memory-limit", "1GiB", "with --memory: storage capacity, counting all replicas or fragments; uploads beyond it get 507")
 	f.StringArrayVar(&o.users, "user", nil, "a user as KEY:SECRET, where KEY is an S3 access key, or ACCOUNT:USER for both APIs (repeatable); replaces the default users of a new cluster")
 	f.StringArrayVar(&o.buckets, "bucket", nil, "bucket to create for the first user at startup, as NAME or NAME:ACCESS, where anonymous ACCESS is public, download, upload or none (repeatable)")
+	f.StringArrayVar(&o.targets, "target", nil, "target of event notifications to register for all accounts at startup, as NAME=URL; see apus target add --help (repeatable)")
 	f.StringArrayVar(&o.userLimits, "limit-user", nil, "limit a user other than the first to some buckets, as KEY=BUCKET[,BUCKET...] (repeatable)")
 	f.StringArrayVar(&o.Domains, "domain", nil, "domain for virtual-hosted addressing and for the generated certificate, in addition to localhost (repeatable)")
 	f.StringArrayVar(&o.CORSOrigins, "cors-origin", nil, "origin from which browsers may use buckets without CORS rules (repeatable; default any in a new cluster)")
@@ -116,6 +119,7 @@ func heapLimit(capacity int64) int64 {
 // runAIO runs a cluster until ctx is canceled or a daemon fails.
 func runAIO(ctx context.Context, o aioOptions, env entrypoint.Command) error {
 	read := map[string]bool{}
+	o.Targets = env.Targets
 	err := o.resolve(func(name string) (string, bool) {
 		read[name] = true
 		return env.LookupEnv(name)

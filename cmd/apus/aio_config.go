@@ -45,6 +45,9 @@ func (o *aioOptions) resolve(env environment) (err error) {
 	if o.Buckets, err = readBuckets(o.buckets, env); err != nil {
 		return err
 	}
+	if err := o.resolveTargets(env); err != nil {
+		return err
+	}
 	if o.Region, err = readRegion(o.Region, env); err != nil {
 		return err
 	}
@@ -58,6 +61,26 @@ func (o *aioOptions) resolve(env environment) (err error) {
 		o.Nodes = cmp.Or(o.Nodes, 1)
 	}
 	return err
+}
+
+// resolveTargets adds the targets of --target and APUS_TARGETS. Its errors omit the URLs, which may have passwords.
+func (o *aioOptions) resolveTargets(env environment) error {
+	more, _ := env("APUS_TARGETS")
+	for i, text := range slices.Concat(o.targets, strings.Fields(more)) {
+		from := "--target"
+		if i >= len(o.targets) {
+			from = "APUS_TARGETS"
+		}
+		name, address, ok := strings.Cut(text, "=")
+		if !ok || strings.Contains(name, ":") {
+			return fmt.Errorf("%s: a value is not NAME=URL, such as app=http://localhost:3000/events", from)
+		}
+		o.Targets = append(o.Targets, aio.Target{Name: name, URL: address})
+		if err := validate(aio.Config{Targets: o.Targets}); err != nil {
+			return fmt.Errorf("%s: %w", from, err)
+		}
+	}
+	return nil
 }
 
 // unlessGiven returns the value of a variable. It does not look it up if the flag overrides it.

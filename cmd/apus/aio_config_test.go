@@ -51,3 +51,19 @@ func TestResolveNodes(t *testing.T) {
 		require.Equal(t, tt.want, tt.options.Nodes, name)
 	}
 }
+
+func TestResolveTargets(t *testing.T) {
+	env := func(name string) (string, bool) {
+		return map[string]string{"APUS_TARGETS": "b=http://b/?x=y c=http://c"}[name], true
+	}
+	o := aioOptions{targets: []string{"a=http://a"}}
+	require.NoError(t, o.resolveTargets(env))
+	require.Equal(t, []aio.Target{{Name: "a", URL: "http://a"}, {Name: "b", URL: "http://b/?x=y"}, {Name: "c", URL: "http://c"}}, o.Targets)
+	for value, want := range map[string]string{
+		"http://u:s3cret@a/?x=y": "--target: a value is not NAME=URL", "a=ftp://u:s3cret@a": "--target: target a is invalid", "b=http://a": "APUS_TARGETS: target b is given twice",
+	} {
+		err := (&aioOptions{targets: []string{value}}).resolveTargets(env)
+		require.ErrorContains(t, err, want)
+		require.NotContains(t, err.Error(), "s3cret")
+	}
+}

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"apus/cmd/aio"
 )
 
 // DefaultPort is the port on which MinIO listens.
@@ -35,6 +37,7 @@ type Command struct {
 	Drives    int      // the number of directories that were named, of which Dir is in the first
 	Args      []string // the flags
 	Env       map[string]string
+	Targets   []aio.Target // in addition to those of the flags
 	Port      string
 	UsesFiles bool     // whether it needs the container user's access to a directory or a private key
 	Warnings  []string // one for each setting that has no effect
@@ -69,10 +72,13 @@ func newTranslation(c Container) *translation {
 }
 
 // ReadEnvironment is the part of Translate that applies when apus aio is run directly. It sets only
-// Env, with the variables that are in files, and Warnings.
+// Env, with the variables that are in files, Targets and Warnings.
 func ReadEnvironment(c Container) (Command, error) {
 	t := newTranslation(c)
 	if err := t.readVariables(); err != nil {
+		return Command{}, err
+	}
+	if err := t.readTargets(); err != nil {
 		return Command{}, err
 	}
 	t.warnOfUnusedVariables()
@@ -105,6 +111,9 @@ func Translate(c Container) (Command, error) {
 		translate = t.server
 	}
 	if err := translate(); err != nil {
+		return Command{}, err
+	}
+	if err := t.readTargets(); err != nil {
 		return Command{}, err
 	}
 	t.addList("--domain", "MINIO_DOMAIN")

@@ -20,7 +20,7 @@ var (
 	// aioVariables are those that apus aio reads itself.
 	aioVariables = slices.Concat(credentialVariables, []string{
 		"MINIO_DEFAULT_BUCKETS", "S3_BUCKETS", "MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME",
-		"APUS_USERS", "APUS_LIMIT_USERS", "APUS_CONSISTENCY", "APUS_TLS", "APUS_FAULTS", "APUS_SEED",
+		"APUS_USERS", "APUS_LIMIT_USERS", "APUS_CONSISTENCY", "APUS_TLS", "APUS_FAULTS", "APUS_SEED", "APUS_TARGETS",
 	})
 	// variables are all that have an effect. Each can be read from the file that NAME_FILE names.
 	variables = slices.Concat(aioVariables, []string{

@@ -1,0 +1,50 @@
+package entrypoint_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/cmd/aio"
+)
+
+func TestTargets(t *testing.T) {
+	for name, c := range map[string]struct {
+		env      string // W_ stands for MINIO_NOTIFY_WEBHOOK_
+		want     []aio.Target
+		warnings string // one word of each
+	}{
+		"default ID": {env: "W_ENABLE=True W_ENDPOINT=http://a W_QUEUE_DIR=/q W_QUEUE_LIMIT=1", want: []aio.Target{{Name: "_-webhook", URL: "http://a"}}},
+		"two IDs": {
+			env:  "W_ENABLE_MY_APP=on W_ENDPOINT_MY_APP=http://a W_AUTH_TOKEN_MY_APP_FILE=/token W_ENABLE_b=on W_ENDPOINT_b=http://b",
+			want: []aio.Target{{Name: "my_app-webhook", URL: "http://a", Token: "secret"}, {Name: "b-webhook", URL: "http://b"}},
+		},
+		"ID like a file": {
+			env:  "W_ENABLE=on W_ENDPOINT=http://a W_ENABLE_FILE=on W_ENDPOINT_FILE=http://b",
+			want: []aio.Target{{Name: "_-webhook", URL: "http://a"}, {Name: "file-webhook", URL: "http://b"}},
+		},
+		"same name": {
+			env:  "W_ENABLE_A=on W_ENDPOINT_A=http://a W_ENABLE_a=on W_ENDPOINT_a=http://b",
+			want: []aio.Target{{Name: "a-webhook", URL: "http://a"}}, warnings: "twice",
+		},
+		"client certificate": {env: "W_ENABLE=on W_ENDPOINT=http://a W_CLIENT_CERT=/c", want: []aio.Target{{Name: "_-webhook", URL: "http://a"}}, warnings: "WEBHOOK_CLIENT_CERT"},
+		"disabled":           {env: "W_ENABLE_1=off W_ENDPOINT_1=http://a"},
+		"not enabled":        {env: "W_ENDPOINT_1=http://a", warnings: "MINIO_NOTIFY_WEBHOOK_ENABLE"},
+		"invalid switch":     {env: "W_ENABLE=yes W_ENDPOINT=http://a", warnings: "on"},
+		"no endpoint":        {env: "W_ENABLE_1=on W_ENDPOINT_1=", warnings: "MINIO_NOTIFY_WEBHOOK_ENDPOINT_1"},
+		"invalid endpoint":   {env: "W_ENABLE=on W_ENDPOINT=u:secret@a", warnings: "URL"},
+		"other types":        {env: "MINIO_NOTIFY_REDIS_ENABLE_1=on MINIO_NOTIFY_REDIS_PASSWORD_1=secret MINIO_NOTIFY_NATS_ENABLE=on", warnings: "MINIO_NOTIFY_NATS_*"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got, err := translate("server /data", strings.ReplaceAll(c.env, "W_", "MINIO_NOTIFY_WEBHOOK_"), files{"token": "secret\n"})
+			require.NoError(t, err)
+			require.Equal(t, c.want, got.Targets)
+			require.Len(t, got.Warnings, len(strings.Fields(c.warnings)), got.Warnings)
+			for i, word := range strings.Fields(c.warnings) {
+				require.Contains(t, got.Warnings[i], word)
+				require.NotContains(t, got.Warnings[i], "secret")
+			}
+		})
+	}
+}
