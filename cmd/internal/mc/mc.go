@@ -1,5 +1,6 @@
 // Package mc is the part of MinIO's client that compose files run beside a server: it waits for
-// the server, creates buckets, makes them public or versioned, lists and copies objects, and adds users and policies.
+// the server, creates buckets, makes them public or versioned, lists and copies objects, adds users and policies,
+// and sets up event notifications.
 package mc
 
 import (
@@ -34,6 +35,8 @@ type session struct {
 	Environment
 	configDir, user, group                          string
 	insecure, recursive, mayExist, versioned, locks bool
+	quiet                                           bool
+	event                                           eventOptions
 }
 
 type command struct {
@@ -41,53 +44,41 @@ type command struct {
 	operands string
 	min, max int
 	run      func(*session, context.Context, []string) error
+	flags    func(*session, *pflag.FlagSet) // nil if it has none of its own
 }
 
 const many = 1 << 20
 
 func commands() []command {
 	return []command{
-		{[]string{"alias set", "config host add"}, "ALIAS URL [ACCESS_KEY SECRET_KEY]", 2, 5, (*session).setAlias},
-		{[]string{"ready"}, "ALIAS", 0, many, (*session).awaitReady},
-		{[]string{"ping"}, "ALIAS", 0, many, (*session).ping},
-		{[]string{"mb"}, "ALIAS/BUCKET...", 1, many, (*session).makeBuckets},
-		{[]string{"anonymous set", "policy set"}, "none|download|upload|public ALIAS/BUCKET[/PREFIX]", 2, 2, (*session).setAnonymous},
-		{[]string{"version enable"}, "ALIAS/BUCKET", 1, 1, versioning("Enabled")},
-		{[]string{"version suspend"}, "ALIAS/BUCKET", 1, 1, versioning("Suspended")},
-		{[]string{"ls"}, "ALIAS[/BUCKET[/PREFIX]]", 1, 1, (*session).list},
-		{[]string{"cp"}, "SOURCE... TARGET", 2, many, (*session).copy},
-		{[]string{"admin user add"}, "ALIAS ACCESS_KEY SECRET_KEY", 3, 3, (*session).addUser},
-		{[]string{"admin policy create", "admin policy add"}, "ALIAS POLICY FILE", 3, 3, (*session).createPolicy},
-		{[]string{"admin policy attach"}, "ALIAS POLICY... --user NAME", 2, many, (*session).attachPolicies},
-		{[]string{"admin policy set"}, "ALIAS POLICY[,POLICY...] user=NAME", 3, 3, (*session).setPolicies},
+		{[]string{"alias set", "config host add"}, "ALIAS URL [ACCESS_KEY SECRET_KEY]", 2, 5, (*session).setAlias, nil},
+		{[]string{"ready"}, "ALIAS", 0, many, (*session).awaitReady, nil},
+		{[]string{"ping"}, "ALIAS", 0, many, (*session).ping, nil},
+		{[]string{"mb"}, "ALIAS/BUCKET...", 1, many, (*session).makeBuckets, nil},
+		{[]string{"anonymous set", "policy set"}, "none|download|upload|public ALIAS/BUCKET[/PREFIX]", 2, 2, (*session).setAnonymous, nil},
+		{[]string{"version enable"}, "ALIAS/BUCKET", 1, 1, versioning("Enabled"), nil},
+		{[]string{"version suspend"}, "ALIAS/BUCKET", 1, 1, versioning("Suspended"), nil},
+		{[]string{"ls"}, "ALIAS[/BUCKET[/PREFIX]]", 1, 1, (*session).list, nil},
+		{[]string{"cp"}, "SOURCE... TARGET", 2, many, (*session).copy, nil},
+		{[]string{"event add"}, "ALIAS/BUCKET ARN [--event put,delete] [--prefix PREFIX] [--suffix SUFFIX]", 2, 2, (*session).addEvent, (*session).eventFlags},
+		{[]string{"event ls", "event list"}, "ALIAS/BUCKET [ARN]", 1, 2, (*session).listEvents, (*session).eventFlags},
+		{[]string{"event rm", "event remove"}, "ALIAS/BUCKET ARN|--force", 1, 2, (*session).removeEvents, (*session).eventFlags},
+		{[]string{"admin config set"}, "ALIAS notify_TYPE[:ID] KEY=VALUE...", 2, many, (*session).setConfig, (*session).serviceFlags},
+		{[]string{"admin service restart"}, "ALIAS", 1, 1, (*session).restart, (*session).serviceFlags},
+		{[]string{"admin user add"}, "ALIAS ACCESS_KEY SECRET_KEY", 3, 3, (*session).addUser, nil},
+		{[]string{"admin policy create", "admin policy add"}, "ALIAS POLICY FILE", 3, 3, (*session).createPolicy, nil},
+		{[]string{"admin policy attach"}, "ALIAS POLICY... --user NAME", 2, many, (*session).attachPolicies, nil},
+		{[]string{"admin policy set"}, "ALIAS POLICY[,POLICY...] user=NAME", 3, 3, (*session).setPolicies, nil},
 	}
 }
 
 // Run runs a command line, without the program's name.
 func Run(ctx context.Context, env Environment, args []string) error {
 	s := &session{Environment: env}
-	f := pflag.NewFlagSet("mc", pflag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	f.StringVarP(&s.configDir, "config-dir", "C", env.Getenv("MC_CONFIG_DIR"), "")
-	f.BoolVar(&s.insecure, "insecure", false, "")
-	f.BoolVarP(&s.recursive, "recursive", "r", false, "")
-	f.BoolVarP(&s.mayExist, "ignore-existing", "p", false, "")
-	f.BoolVar(&s.versioned, "with-versioning", false, "")
-	f.BoolVarP(&s.locks, "with-lock", "l", false, "")
-	f.StringVarP(&s.user, "user", "u", "", "")
-	f.StringVarP(&s.group, "group", "g", "", "")
-	quiet := f.BoolP("quiet", "q", false, "")
-	for _, name := range []string{"api", "path", "region"} { // they have no effect on the result
-		f.String(name, "", "")
-	}
-	f.Bool("no-color", false, "")
-	flagErr := f.Parse(dropUnknownFlags(f, args))
-	if words := f.Args(); *quiet && !slices.Contains(words, "ls") {
-		s.Out = io.Discard
-	}
 	var supported []string
 	for _, c := range commands() {
 		supported = append(supported, c.names[0])
+		f, flagErr := s.parseFlags(args, c.flags)
 		for _, name := range c.names {
 			words, n := f.Args(), strings.Count(name, " ")+1
 			switch {
@@ -95,16 +86,43 @@ func Run(ctx context.Context, env Environment, args []string) error {
 			case flagErr != nil, len(words)-n < c.min, len(words)-n > c.max:
 				return UsageError{errors.Join(flagErr, fmt.Errorf("usage: mc %s %s", name, c.operands))}
 			default:
+				if s.quiet && !strings.HasSuffix(c.names[0], "ls") {
+					s.Out = io.Discard
+				}
 				return c.run(s, ctx, words[n:])
 			}
 		}
 	}
+	f, _ := s.parseFlags(args, nil) // only for the words
 	hint, shown := "", 2
 	if f.Arg(0) == "admin" {
 		hint, shown = `. "apus user" manages users`, 3
 	}
 	return usagef("%q is not supported; this image has only mc %s%s",
 		strings.Join(append([]string{"mc"}, f.Args()[:min(shown, f.NArg())]...), " "), strings.Join(supported, ", "), hint)
+}
+
+// parseFlags parses the flags that all commands have, and those that more adds unless it is nil.
+func (s *session) parseFlags(args []string, more func(*session, *pflag.FlagSet)) (*pflag.FlagSet, error) {
+	f := pflag.NewFlagSet("mc", pflag.ContinueOnError)
+	f.SetOutput(io.Discard)
+	f.StringVarP(&s.configDir, "config-dir", "C", s.Getenv("MC_CONFIG_DIR"), "")
+	f.BoolVar(&s.insecure, "insecure", false, "")
+	f.BoolVarP(&s.recursive, "recursive", "r", false, "")
+	f.BoolVarP(&s.mayExist, "ignore-existing", "p", false, "")
+	f.BoolVar(&s.versioned, "with-versioning", false, "")
+	f.BoolVarP(&s.locks, "with-lock", "l", false, "")
+	f.StringVarP(&s.user, "user", "u", "", "")
+	f.StringVarP(&s.group, "group", "g", "", "")
+	f.BoolVarP(&s.quiet, "quiet", "q", false, "")
+	for _, name := range []string{"api", "path", "region"} { // they have no effect on the result
+		f.String(name, "", "")
+	}
+	f.Bool("no-color", false, "")
+	if more != nil {
+		more(s, f)
+	}
+	return f, f.Parse(dropUnknownFlags(f, args))
 }
 
 // dropUnknownFlags returns the arguments of a health check without the flags that do not matter to it, and with
