@@ -1,7 +1,9 @@
 package console_test
 
 import (
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -202,6 +204,19 @@ func TestHeadlineFollowsTheSwitches(t *testing.T) {
 		b.want(200, "POST /action", "do", "SetNode", "Target", strconv.Itoa(i+1), "Change", "stop")
 		assert.Contains(t, b.want(200, "GET /cluster"), "<strong>"+headline+"<")
 	}
+}
+
+func TestClusterPageShowsTheErrorOfATarget(t *testing.T) {
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
+	defer hook.Close()
+	b := start(t, aio.Config{Nodes: 1, Targets: []aio.Target{{Name: "hook", URL: hook.URL}}})
+	require.Equal(t, 200, b.s3("PUT /data?notification", http.Header{}, func(r *http.Request) {
+		r.Body = io.NopCloser(strings.NewReader("<NotificationConfiguration><QueueConfiguration><Queue>arn:aws:sqs:::hook</Queue>" +
+			"<Event>s3:ObjectCreated:*</Event></QueueConfiguration></NotificationConfiguration>"))
+	}))
+	b.upload("data", "key", "text/plain", "text")
+	row := regexp.MustCompile(`(?s)<td>hook</td><td class="number">1<.*\ds ago</td><td>the webhook has responded with 502`)
+	require.Eventually(t, func() bool { return row.MatchString(b.want(200, "GET /cluster")) }, time.Minute, 500*time.Millisecond)
 }
 
 func TestRequestsSayWhyASignatureIsWrong(t *testing.T) {
