@@ -67,6 +67,8 @@ type Checker struct {
 	unlistedVersion bool
 	// queuedRows holds the steps since the replicas last agreed whose rows may be only in async_pending.
 	queuedRows []int
+	// minorityRows holds the steps since then whose versions a majority may not list.
+	minorityRows []int
 	// failedOnMost holds the steps since then that have failed on most nodes, or on all primaries. Only a handoff node may have one.
 	failedOnMost []int
 	// refusedWrites holds the keys of writes that have not succeeded, and may have archived the null version.
@@ -128,7 +130,7 @@ func (c *Checker) Converged() {
 	c.past, c.agreed, c.doubts, c.weak, c.stale = slices.Clone(c.states), 0, map[scope]int{}, map[scope]bool{}, false
 	c.pendingUpload, c.unlistedVersion, c.queuedRows, c.failedOnMost, c.cache = false, false, nil, nil, map[pastFrom]*pastCache{}
 	c.diverged, c.interrupted, c.partial, c.recreated, c.wrote, c.posts = false, false, false, false, false, map[string][]int{}
-	c.updated = map[string]bool{}
+	c.updated, c.minorityRows = map[string]bool{}, nil
 }
 
 // Disturbed records that the replicas may differ, although no request has met a fault.
@@ -239,6 +241,9 @@ func (c *Checker) note(r *Record, round []*Record) {
 	}
 	if r.RowQueued && r.Result.OK() && !c.Strong {
 		c.queuedRows = append(c.queuedRows, r.Step)
+	}
+	if r.RowOnMinority && !c.Strong {
+		c.minorityRows = append(c.minorityRows, r.Step)
 	}
 	if (r.Result.Indefinite() && r.Health == Degraded || r.Handoffs) && !r.Kind.Reads() {
 		c.failedOnMost = append(c.failedOnMost, r.Step)

@@ -3,6 +3,7 @@ package reference
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ type event struct {
 	effect   Effect
 	overlaps bool // the previous event
 	converge bool // before it
+	minority bool // has the row of its version
 }
 
 const size = 20
@@ -33,7 +35,7 @@ func verdict(t *testing.T, strong bool, events []event) string {
 			c.Converged()
 		}
 		versioned = versioned || e.op.To.Lock || e.op.To.Versioning != ""
-		r := &Record{Op: e.op, Start: now, End: now.Add(time.Second), Health: e.health, Effect: e.effect, Interrupted: e.status == 503}
+		r := &Record{Op: e.op, Start: now, End: now.Add(time.Second), Health: e.health, Effect: e.effect, Interrupted: e.status == 503, RowOnMinority: e.minority}
 		r.Step, r.Size, r.Result = i+1, size, Result{Status: e.status, Listing: e.listing, Fields: map[Field]string{}}
 		r.Result.with(VersionID, fmt.Sprint("v", i+1)).with(ETag, Generate(i+1, size).MD5)
 		if e.op.Kind == Complete {
@@ -161,6 +163,38 @@ func TestHistories(t *testing.T) {
 		{"DeleteBucket and PUT both win", "accepted", []event{create, put, {op: Op{Kind: DeleteBucket}, status: 204, overlaps: true}}},
 	} {
 		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.want, verdict(t, false, c.events)) })
+	}
+}
+
+func TestDeletionMissesVersionsWithRowsOnMinority(t *testing.T) {
+	for name, c := range map[string]struct {
+		minority         [2]bool // for the two older versions
+		strong, converge bool
+		current          []int // the steps that may become current
+	}{
+		"all rows are on a majority": {current: []int{4}},
+		"the newer row is not":       {minority: [2]bool{false, true}, current: []int{4, 3}},
+		"the older row is not":       {minority: [2]bool{true, false}, current: []int{4}},
+		"neither row is":             {minority: [2]bool{true, true}, current: []int{4, 3, 0}},
+		"the policy is strong":       {minority: [2]bool{true, true}, strong: true, current: []int{4}},
+		"the replicas have agreed":   {minority: [2]bool{true, true}, converge: true, current: []int{4}},
+	} {
+		for _, current := range []int{4, 3, 0} {
+			put, read := Op{Kind: Put, Key: "k"}, event{op: Op{Kind: Get, Key: "k"}, status: 200, value: current, converge: true}
+			if current == 0 {
+				read.status = 404
+			}
+			got := verdict(t, c.strong, []event{
+				{op: Op{Kind: CreateBucket}, status: 200},
+				{op: Op{Kind: PutSetting, Setting: VersioningSetting, To: Settings{Versioning: Enabled}}, status: 200},
+				{op: put, status: 200, health: Impaired, minority: c.minority[0]},
+				{op: put, status: 200, health: Impaired, minority: c.minority[1]},
+				{op: put, status: 200, health: Impaired},
+				{op: Op{Kind: Delete, Key: "k", VersionID: "v5"}, status: 204, health: Impaired, converge: c.converge},
+				read,
+			})
+			require.Equal(t, slices.Contains(c.current, current), got == "", "%s: step %d is current: %s", name, current, got)
+		}
 	}
 }
 

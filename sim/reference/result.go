@@ -82,6 +82,9 @@ type Record struct {
 	Handoffs bool
 	// RowQueued reports that all container updates of the request have failed, and await the object-updater.
 	RowQueued bool
+	// RowOnMinority reports that only a minority of the versions container's replicas has the row of the request's
+	// version, because one has failed and another lacks the container.
+	RowOnMinority bool
 	// Delayed reports that a sub-request was held up.
 	Delayed bool
 	// Synced reports a read of a copy that container sync has made. If the replicas differed then, its content

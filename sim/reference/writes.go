@@ -473,6 +473,7 @@ func (x *execution) removeVersion(name string, step int) {
 	rest := k.without(func(v Version) bool { return v.Step == step })
 	if hidesKey := x.Strong && k.Current == 0 && k.Versions[0].Step == step && k.Versions[0].Marker; k.Current == step || hidesKey {
 		rest = rest.relinked()
+		rest.Current = x.firstListed(rest)
 		if _, tentative := rest.find(func(v Version) bool { return v.Tentative }); tentative || x.weak[scope{key: name}] { // the listing of versions may lack the newest ones
 			if i := x.choose(len(rest.Versions) + 1); i < len(rest.Versions) {
 				rest.Current = rest.Versions[i].Step
@@ -485,6 +486,15 @@ func (x *execution) removeVersion(name string, step int) {
 		}
 	}
 	x.commit(func(b *Bucket) { b.setKey(name, rest) })
+}
+
+// firstListed returns the step that a deletion makes current in place of k.Current, or 0. It can miss the versions whose rows only
+// a minority has; see docs/known-issues.md.
+func (x *execution) firstListed(k Key) int {
+	for slices.Contains(x.minorityRows, k.Current) && x.maybe() {
+		k = k.without(func(v Version) bool { return v.Step == k.Current }).relinked()
+	}
+	return k.Current
 }
 
 // post replaces the metadata and the expiry of an object through the Swift API.

@@ -8,6 +8,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
 	"apus/sim/cluster"
 	"apus/sim/reference"
 )
@@ -84,6 +85,25 @@ func (e *exchange) storedWithoutRow() bool {
 		}
 		return stored(c, daemon.ObjectServer) && !slices.ContainsFunc(changes, isRow)
 	})
+}
+
+// versionRowOnMinority reports whether a replica without the versions container has refused the row of the request's
+// version, and no majority has accepted it.
+func (e *exchange) versionRowOnMinority() bool {
+	l := e.bucket.run.replicas
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	accepted, refused := map[string]bool{}, false
+	for _, c := range l.changes[e.tag()] {
+		_, role := objectlock.BucketOf(c.object.Container)
+		if c.server != daemon.ContainerServer || c.method != http.MethodPut || c.object.Object == "" || role != objectlock.Versions {
+			continue
+		}
+		if refused = refused || c.status.Load() == http.StatusNotFound; c.acknowledged() {
+			accepted[c.node] = true
+		}
+	}
+	return refused && len(accepted) < swift.Majority(replicas)
 }
 
 // lostRow reports whether an object server has stored the request's write and lost its row.

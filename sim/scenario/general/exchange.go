@@ -128,6 +128,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 		rec.Delayed = e.request.Delays().Longest >= r.postQuorumTimeout()
 		rec.Handoffs = health == reference.Degraded && r.operator == nil && r.onlyHandoffs(e.tag())
 		rec.RowQueued = e.failsAllRows() || e.request.Delays().Rows >= containerUpdateTimeout || health == reference.Degraded && e.storedWithoutRow()
+		rec.RowOnMinority = health != reference.Healthy && e.versionRowOnMinority()
 		rec.Clean = interrupted && !killed && !e.disconnected
 		rec.Effect, rec.Stamp = e.effect(rec, since), e.stamp(rec)
 		rec.Abandoned = e.disconnected && !interrupted && !killed && health == reference.Healthy

@@ -53,7 +53,7 @@
 //     without becoming a version.
 //   - A container update that is still queued in async_pending appears in no listing. If that
 //     happens to a version on a majority of container replicas, deleting its successor makes an
-//     older version current instead. A replica also queues updates if it was down when the
+//     older version current instead, or none. A replica also queues updates if it was down when the
 //     container was created, until the container-replicator has run. DeleteBucket does not see such
 //     an object either. A row that is merely slow is seen if it arrives before the deletion begins.
 //   - If a version is stored only on handoff nodes that the proxy cannot reach, deleting its
