@@ -241,12 +241,15 @@ func (r *Record) locations() []swift.Path {
 // ownVersion returns the path of the record's manifest if it is, or has become, a stored
 // version.
 func (r *Record) ownVersion() (p swift.Path, id swift.Timestamp, ok bool) {
-	for _, text := range [...]string{r.Version, r.Timestamp} {
-		if id, err := swift.ParseTimestamp(text); err == nil {
-			return r.version(id.Inverted().Internal()), id, true
+	id, err := swift.ParseTimestamp(r.Version)
+	if err != nil { // a plain object is archived under the ID of its timestamp, which lacks the nonce of a strong policy
+		written, err := swift.ParseTimestamp(r.Timestamp)
+		if err != nil {
+			return p, id, false
 		}
+		id = written.VersionID()
 	}
-	return p, id, false
+	return r.version(id.Inverted().Internal()), id, true
 }
 
 const (

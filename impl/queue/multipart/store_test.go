@@ -111,3 +111,27 @@ func TestEnsureListedCreatesMissingReplicas(t *testing.T) {
 		})
 	}
 }
+
+// The upload was completed before its bucket had versioning, and a delete marker now hides the object.
+func TestLiveFindsArchivedManifest(t *testing.T) {
+	id := swift.TimestampOf(time.Unix(2_000_000_000, 0))
+	r := &Record{Upload: Upload{Account: "a", Bucket: "b", Key: "k", ID: "upload"}, State: Completed}
+	s := &Store{NewRequest: func(method string, p swift.Path) *web.Request { return web.NewRequest(method, "/v1"+p.String()) }}
+	s.Proxy = web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
+		if req.Path != "/v1/a/\x00versions\x00b/\x00k\x00"+id.Inverted().Internal() {
+			return web.NewResponse(http.StatusNotFound)
+		}
+		resp := web.NewResponse(http.StatusOK)
+		resp.Header.Set("X-Static-Large-Object", "True")
+		resp.Header.Set(IDSysmeta, r.ID)
+		return resp
+	})
+	for policy, written := range map[string]swift.Timestamp{"eventual": id, "strong": id.WithNonce(12345)} {
+		for _, version := range []string{"", "null"} {
+			r.Timestamp, r.Version = written.Internal(), version
+			live, err := s.Live(t.Context(), r)
+			require.NoError(t, err)
+			require.True(t, live, "%s policy, version %q", policy, version)
+		}
+	}
+}
