@@ -89,6 +89,10 @@ func (c *call) objectWriteHeaders(t target, replicas int, x queueEntry) ([]http.
 	if errResp != nil {
 		return nil, errResp
 	}
+	if c.unlisted() && c.path.Account != swift.IdentitiesAccount {
+		// The request needs no container, so target has read none. If this read fails, the root takes the update.
+		t.container = info.Container(c.ctx, c.Server, c.req, c.path.Account, c.path.Container)
+	}
 	updated := c.updateTarget(t.container)
 	part := r.Partition(c.swift.Hasher.Hash(updated))
 	containers := c.fan.Primaries(r, part)

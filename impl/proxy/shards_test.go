@@ -502,3 +502,27 @@ func TestShardedListingOfLongNames(t *testing.T) {
 		require.Equal(t, 3, strings.Count(got.body, `"name"`), "python=%v: %.100s", python, got.body)
 	}
 }
+
+// The deletion of a staged version needs no container, but it sends a row.
+func TestUnlistedDeleteUpdatesShard(t *testing.T) {
+	s := startStages(t)
+	s.root.learn(t, rangeOf("/root", "", "", broker.ShardSharded), rangeOf("/left", "", "", broker.ShardActive)).begin(t).finish(t)
+	require.Equal(t, 204, s.do(t, "POST", "/root", nil).status) // clears the proxy's cache
+	var updated sync.Map
+	f := func(server string, req *web.Request) *web.Response {
+		if strings.HasPrefix(server, "container") && req.Method == http.MethodDelete {
+			updated.Store(strings.SplitN(req.Path, "/", 5)[4], true)
+		}
+		return nil
+	}
+	s.intercept.Store(&f)
+	unlisted := []string{swift.BackendUnlisted, "true", swift.BackendStoragePolicyIndex, "0"}
+	for _, name := range []string{"root", "missing"} {
+		require.Equal(t, 201, s.do(t, "PUT", "/"+name+"/o", nil, unlisted...).status)
+		require.Equal(t, 204, s.do(t, "DELETE", "/"+name+"/o", nil, unlisted...).status)
+	}
+	for row, want := range map[string]bool{"left/o": true, "root/o": false, "missing/o": true} {
+		_, got := updated.Load(row)
+		require.Equal(t, want, got, row)
+	}
+}
