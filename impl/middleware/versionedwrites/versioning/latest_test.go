@@ -125,3 +125,40 @@ func TestListingReadsNoIdleKey(t *testing.T) {
 	w.do(200, "GET", "c?versions", "")
 	require.Len(t, w.Log, 4, "each reads the two containers")
 }
+
+// The bucket lists the plain object that a write has replaced, because the row of the link is in async_pending.
+func TestListingContinuesAfterNullVersionWithStaleRow(t *testing.T) {
+	for _, history := range []string{"off a on", "old off a on"} {
+		w := newS3Fixture(t)
+		w.play(history)
+		var stale string
+		w.intercept = func(req *web.Request, serve func() *web.Response) *web.Response {
+			if req.Method != http.MethodGet || req.Path != "/v1/a/c" || req.Query().Get("marker") != "" {
+				return serve()
+			}
+			if stale == "" {
+				text, _ := serve().ReadAll(1 << 20)
+				stale = string(text)
+			}
+			return filtertest.Response(http.StatusOK, stale)
+		}
+		w.s3("GET", "c?versions", "")
+		w.play("b")
+		list := func(query string) (ids []string) {
+			var rows []struct {
+				ID string `json:"version_id"`
+			}
+			require.NoError(t, json.Unmarshal([]byte(w.s3("GET", "c?versions"+query, "").Body), &rows))
+			for _, row := range rows {
+				ids = append(ids, row.ID)
+			}
+			return ids
+		}
+		all := list("")
+		require.Equal(t, 1, slices.Index(all, "null"), history)
+		require.Len(t, all, len(strings.Fields(history))-1, history)
+		for _, limit := range []string{"1", "2", "9"} {
+			require.ElementsMatch(t, all[2:], list("&marker=o&version_marker=null&limit="+limit), "%s, limit %s", history, limit)
+		}
+	}
+}

@@ -26,8 +26,10 @@ type s3Listing struct {
 	// resumed is the name in the versions container after which the marker's key continues; empty
 	// if the listing begins after that key.
 	resumed string
-	views   map[string]*keyView
-	out     []entry
+	// afterPlain reports that the marker is the null version, which the key's row shows as a plain object.
+	afterPlain bool
+	views      map[string]*keyView
+	out        []entry
 }
 
 // listForS3 returns the rows of a ?versions listing. first is the first page of the client's container.
@@ -89,19 +91,40 @@ func (l *s3Listing) resume(ctx context.Context, after string) *web.Response {
 	case after != nullVersion && err != nil:
 		return web.HTML(http.StatusBadRequest, "invalid version_marker param")
 	case after == nullVersion && !cur.plain && !l.versions.done:
-		stored, errResp := l.listNulls(ctx)
-		if errResp != nil {
-			return errResp
-		}
-		if id, errResp = l.chooseNull(ctx, cur, stored); errResp != nil {
+		var errResp *web.Response
+		if id, errResp = l.archivedNull(ctx, cur); errResp != nil {
 			return errResp
 		}
 	}
 	if l.resumed = versionPrefix(l.marker); !id.IsZero() {
 		l.resumed = versionName(l.marker, id)
 	}
-	l.versions.marker = l.resumed
+	l.versions.marker, l.afterPlain = l.resumed, after == nullVersion && cur.plain
 	return nil
+}
+
+// resumeAfterCopy positions the listing after the archived null version, if the key has turned out to have no plain object
+// any more. The page would otherwise list its own marker again, for as long as the row is out of date.
+func (l *s3Listing) resumeAfterCopy(ctx context.Context, cur currentState) *web.Response {
+	id, errResp := l.archivedNull(ctx, cur)
+	if errResp != nil || id.IsZero() {
+		return errResp
+	}
+	l.resumed = versionName(l.path.Object, id)
+	for len(l.versions.page) > 0 && l.versions.page[0].key() <= l.resumed {
+		l.versions.pop()
+	}
+	l.versions.seek(l.resumed)
+	return nil
+}
+
+// archivedNull returns the ID of the null version of a key that has no plain object, or zero if there is none.
+func (l *s3Listing) archivedNull(ctx context.Context, cur currentState) (swift.Timestamp, *web.Response) {
+	stored, errResp := l.listNulls(ctx)
+	if errResp != nil {
+		return swift.Timestamp{}, errResp
+	}
+	return l.chooseNull(ctx, cur, stored)
 }
 
 // group returns the common prefix that a key is rolled up into, or "" if the key is listed
@@ -207,6 +230,11 @@ func (l *s3Listing) listKey(ctx context.Context, key string) *web.Response {
 		}
 		k.keyView = *view
 	}
+	if k.resumed && l.afterPlain && !k.shown.plain {
+		if errResp := l.resumeAfterCopy(ctx, k.shown); errResp != nil {
+			return errResp
+		}
+	}
 	if row != nil {
 		l.names.pop()
 	}
@@ -264,11 +292,7 @@ func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry) *
 	if null && k.null.IsZero() && !k.shown.plain {
 		// The key's null version may be a row that this page has not seen.
 		if k.null = id; k.resumed || k.link != nil || l.mayHaveOlderNull() {
-			stored, errResp := l.listNulls(ctx)
-			if errResp != nil {
-				return errResp
-			}
-			if k.null, errResp = l.chooseNull(ctx, k.shown, stored); errResp != nil {
+			if k.null, errResp = l.archivedNull(ctx, k.shown); errResp != nil {
 				return errResp
 			}
 		}
