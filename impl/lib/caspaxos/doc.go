@@ -81,7 +81,7 @@
 //     It asks only members to accept.
 //   - A device that is not a voter joins when a quorum has caught it up: each member first
 //     fences its outstanding promises, then sends the device all of its objects, then
-//     passes on the ballots that it has promised. Every write accepted or promised by the
+//     passes on the ballots that it has promised, with its doubts. Every write accepted or promised by the
 //     device's previous incarnation is known to one of them.
 //   - A device records the timestamp of an object that it discarded as corrupt. Until it
 //     has that version again, or a newer one, its vote does not count for that name. A catch-up

@@ -339,3 +339,45 @@ func TestCompetingConfigurations(t *testing.T) {
 		converges(p)
 	}
 }
+
+// A proposer that has learned the state from its promise cannot bypass that state. If the new voter doubted
+// it, reads would need every device until the next write.
+func TestCatchUpPassesOnDoubtButCausesNone(t *testing.T) {
+	type promise struct{ reported, ballot int64 }
+	for name, c := range map[string]struct {
+		promises [2][]promise // of the two other voters, which now have the state 5
+		floor    int64        // of the first
+		doubt    bool
+	}{
+		"one has forgotten its promise":      {promises: [2][]promise{nil, {{5, 8}}}, floor: 7, doubt: true},
+		"one has forgotten only older ones":  {promises: [2][]promise{nil, {{5, 8}}}, floor: 4},
+		"both have reported the state":       {promises: [2][]promise{{{3, 5}, {5, 8}}, {{3, 5}, {5, 8}}}},
+		"to different proposers":             {promises: [2][]promise{{{5, 8}}, {{5, 7}}}},
+		"one has missed the second proposer": {promises: [2][]promise{{{3, 5}}, {{5, 8}}}},
+		"one has reported an older state":    {promises: [2][]promise{{{3, 8}}, {{5, 8}}}, doubt: true},
+		"with a lower ballot":                {promises: [2][]promise{{{3, 7}}, {{5, 8}}}, doubt: true},
+		"with a higher ballot":               {promises: [2][]promise{{{3, 9}}, {{5, 8}}}, doubt: true},
+		"before its last promise":            {promises: [2][]promise{{{3, 7}, {5, 8}}, {{5, 8}}}, doubt: true},
+	} {
+		for _, order := range [][]int{{0, 1}, {1, 0}} {
+			p := bootstrapped(t)
+			for id, promises := range c.promises {
+				for _, v := range promises {
+					req := &Request{Op: OpPromise, Ballot: at(v.ballot), By: "proposer"}
+					require.True(t, p.states[id].Handle(req, "n", State{Time: at(v.reported)}, at(v.reported)).Done, name)
+				}
+			}
+			p.states[0].Membership.Floor = at(c.floor)
+			p.wipe(2)
+			for _, self := range order {
+				_, err := p.catchUp(t, self, 2, func() error { return nil })
+				require.NoError(t, err, name)
+			}
+			a := p.states[2].Handle(&Request{Op: OpQuery}, "n", State{Time: at(5)}, at(5))
+			require.True(t, a.Joined, name)
+			require.Equal(t, c.doubt, a.Doubt, "%s, caught up by %v", name, order)
+			require.True(t, p.states[2].Promise("n").InDoubt(at(6)), "%s: no proposer knows a later state", name)
+			require.False(t, p.states[2].Membership.CanAccept(p.states[2].Promise("n"), at(5), at(8), "proposer"), name)
+		}
+	}
+}

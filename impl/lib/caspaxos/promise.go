@@ -151,7 +151,9 @@ func (s Membership) Response(v Promise, now State, seen swift.Timestamp) Respons
 }
 
 // Merge returns the promise v after a catch-up by a device whose promise for the same name is
-// o. The higher ballot binds both devices. The device's previous incarnation may have accepted o's ballot, or a lower one.
+// o. The higher ballot binds both devices. The device's previous incarnation may have accepted o's ballot, or a lower one,
+// so the device is in doubt about every state that either promise doubts. It needs no further doubt: any proposer with
+// a quorum has the promise of one of the devices that catch it up. Earlier releases pass on no Reported, which means doubt.
 //
 // Losses bind both too. The sender may be the only member of the catch-up's quorum that had an acknowledged
 // write. If it has lost that write, the new voter must not vote without it either.
@@ -163,13 +165,23 @@ func (v Promise) Merge(o Promise) Promise {
 		v.Settled = o.Settled
 	}
 	v.LostMetadata = mergeLostMetadata(v.LostMetadata, o.LostMetadata)
-	if !o.Ballot.After(v.Ballot) {
-		if v.Acceptors = nil; o.Ballot.After(v.Doubt) {
-			v.Doubt = o.Ballot
-		}
-		return v
+	if o.Doubt.After(v.Doubt) {
+		v.Doubt = o.Doubt
 	}
-	return Promise{Name: v.Name, Ballot: o.Ballot, Settled: v.Settled, Lost: v.Lost, LostMetadata: v.LostMetadata}
+	lower := o
+	if v.Acceptors = nil; o.Ballot.After(v.Ballot) {
+		lower = v
+		v.Ballot, v.Reported, v.By, v.Generation = o.Ballot, o.Reported, "", 0
+	}
+	return v.withDoubt(lower.Ballot, lower.Reported)
+}
+
+// withDoubt returns v with the doubt of a ballot up to v.Ballot, whose proposer was given the state reported.
+func (v Promise) withDoubt(ballot, reported swift.Timestamp) Promise {
+	if reported.Before(v.Reported) && ballot.After(v.Doubt) { // otherwise v has that doubt already
+		v.Doubt = ballot
+	}
+	return v
 }
 
 // InDoubt reports whether a ballot above the current state was promised to a proposer that did not

@@ -64,7 +64,7 @@ func (m *VoterState) reset(req *Request) (done bool) {
 		s.Floor = req.Floor
 	}
 	m.setMembership(s.Fence())
-	if m.mergePromises(req.Promises); req.ForgetLosses {
+	if m.mergePromises(req.Promises, s.Floor); req.ForgetLosses {
 		m.forgetLosses()
 	}
 	return true

@@ -97,7 +97,7 @@ func (m *VoterState) Handle(req *Request, name string, now State, seen swift.Tim
 		var s Membership
 		if s, done = m.Membership.apply(req, m.NewestRing); done || s.changed(&m.Membership) {
 			if req.Op == OpCatchUp && done {
-				m.mergePromises(req.Promises)
+				m.mergePromises(req.Promises, s.Floor)
 			}
 			if s.changed(&m.Membership) {
 				m.setMembership(s)
@@ -153,8 +153,8 @@ func (s *Membership) changed(old *Membership) bool {
 		s.CatchUpConfig != old.CatchUpConfig || len(s.CaughtUpBy) != len(old.CaughtUpBy)
 }
 
-// mergePromises binds the device to the promises of another device.
-func (m *VoterState) mergePromises(promises []Promise) {
+// mergePromises binds the device to the promises of another device. floor is the highest of both devices.
+func (m *VoterState) mergePromises(promises []Promise, floor swift.Timestamp) {
 	for _, o := range promises {
 		v := m.Promise(o.Name)
 		if merged := v.Merge(o); !reflect.DeepEqual(merged, v) {
@@ -163,6 +163,14 @@ func (m *VoterState) mergePromises(promises []Promise) {
 		own := m.Promise(o.Name)
 		assert.That(own.binds(v) && own.binds(o), "merged promises bind a device as both did", v, o, own)
 	}
+	// One device's promise for a name must not hide another's that has been merged into the floor.
+	for _, name := range slices.Sorted(maps.Keys(m.promises)) {
+		v := m.promises[name]
+		forgotten := slices.MinFunc([]swift.Timestamp{floor, v.Ballot}, swift.Timestamp.Compare)
+		if merged := v.withDoubt(forgotten, swift.Timestamp{}); merged.Doubt != v.Doubt {
+			m.setPromise(merged)
+		}
+	}
 }
 
 // promisedBallots returns the promises and losses to pass on in a catch-up, sorted by name.
@@ -170,7 +178,9 @@ func (m *VoterState) promisedBallots() []Promise {
 	var out []Promise
 	for _, name := range slices.SortedFunc(maps.Keys(m.promises), strings.Compare) {
 		v := m.promises[name]
-		out = append(out, Promise{Name: name, Ballot: v.Ballot, Settled: v.Settled, Lost: v.Lost, LostMetadata: v.LostMetadata})
+		out = append(out, Promise{
+			Name: name, Ballot: v.Ballot, Reported: v.Reported, Doubt: v.Doubt, Settled: v.Settled, Lost: v.Lost, LostMetadata: v.LostMetadata,
+		})
 	}
 	return out
 }
