@@ -25,6 +25,8 @@ const (
 	maxDrainRatio = 1.5
 	maxGrowthMiB  = 100
 	drainTimeout  = 10 * time.Minute
+	// tiny is the size of the objects whose events make the backlog.
+	tiny = 100
 )
 
 // events is one run of Events.
@@ -73,7 +75,7 @@ func (b *events) setUp(ctx context.Context, url string) (err error) {
 	if err := b.c.startApus(ctx, b.Run, b.Binary, false); err != nil {
 		return err
 	}
-	if err := b.c.prepare(ctx, nil, 0); err != nil {
+	if err := b.c.prepare(ctx, []row{{Row: smallPuts}}, 0); err != nil {
 		return err
 	}
 	m, admin := b.c.machines[0], b.c.apus.admin
@@ -84,7 +86,7 @@ func (b *events) setUp(ctx context.Context, url string) (err error) {
 	}
 	b.subscribed = b.c.base
 	b.subscribed.Container = "subscribed"
-	if err := b.subscribed.Prepare(ctx, []load.Row{smallPuts}); err != nil {
+	if err := b.subscribed.Prepare(ctx, []load.Row{smallPuts, {Op: load.Put, Size: tiny}}); err != nil {
 		return err
 	}
 	return b.subscribed.Configure("notification", "<NotificationConfiguration><QueueConfiguration><Queue>arn:aws:sqs:::bench</Queue>"+
@@ -122,7 +124,7 @@ func (b *events) measureRates(ctx context.Context, table *load.Table) error {
 
 func (b *events) measureDrain(ctx context.Context, table *load.Table) error {
 	b.hook.down.Store(true)
-	before, fill := b.hook.count.Load(), load.Row{Op: load.Put, Size: 100, Clients: 32, MaxOps: b.backlog}
+	before, fill := b.hook.count.Load(), load.Row{Op: load.Put, Size: tiny, Clients: 32, MaxOps: b.backlog}
 	if _, err := b.subscribed.Measure(ctx, fill, time.Hour); err != nil {
 		return err
 	} else if err := b.awaitQuiet(ctx, b.c); err != nil {
