@@ -55,6 +55,7 @@ func testStore(t *testing.T, pool *dockertest.Pool) {
 			s3 localhost:9100/one/key 2>&1 | grep 403
 			s3 -u you:secret localhost:9100/one/key | cmp - /etc/passwd`)
 	})
+	t.Run("Notifications", s.testNotifications)
 	t.Run("DirectoryOfMinIO", func(t *testing.T) {
 		dir := t.TempDir()
 		if err := os.Mkdir(filepath.Join(dir, ".minio.sys"), 0o755); err != nil {
@@ -70,6 +71,26 @@ func testStore(t *testing.T, pool *dockertest.Pool) {
 type store struct {
 	pool  *dockertest.Pool
 	image string
+}
+
+// testNotifications registers one target by variables and one by command. Their webhooks start only after the upload.
+func (s store) testNotifications(t *testing.T) {
+	runScript(t, s.start(t, dockertest.RunOptions{
+		Cmd: []string{"server", "/data"},
+		Env: []string{"MINIO_NOTIFY_WEBHOOK_ENABLE_APP=on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_APP=http://127.0.0.1:3001/cgi-bin/hook", "MINIO_NOTIFY_WEBHOOK_QUEUE_DIR_APP=/queue"},
+	}), `
+		mc mb local/one
+		mc event add local/one arn:minio:sqs::APP:webhook --event put --prefix in/
+		mc admin config set local notify_webhook:2 endpoint="http://127.0.0.1:3001/cgi-bin/hook?second" queue_limit="10"
+		mc admin service restart local
+		mc event add -p local/one arn:minio:sqs::2:webhook
+		mc cp /etc/passwd local/one/in/
+		mkdir -p /tmp/www/cgi-bin
+		printf '%s\n' '#!/bin/sh' 'head -c "$CONTENT_LENGTH" >"/tmp/event-$QUERY_STRING"' 'printf "Content-Type: text/plain\r\n\r\n"' >/tmp/www/cgi-bin/hook
+		chmod +x /tmp/www/cgi-bin/hook
+		httpd -p 127.0.0.1:3001 -h /tmp/www
+		timeout 60 sh -c 'for f in /tmp/event- /tmp/event-second; do until grep -s one/in/passwd $f; do sleep 0.2; done; done'
+		AWS_ACCESS_KEY_ID=me AWS_SECRET_ACCESS_KEY=secret /apus target list --endpoint http://127.0.0.1:9000 | grep app-webhook`)
 }
 
 // start runs a container with the root user me:secret, and waits until the engine reports it healthy.
