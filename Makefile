@@ -178,6 +178,12 @@ diff: build
 e2e:
 	$(GO) test -count=1 ./ci/e2e
 
+## events-test: check that a webhook, Debian's RabbitMQ and a fake Kafka get an event for each acknowledged write, with kill -9 under load
+.PHONY: events-test
+events-test: build
+	ci/debian 'make events-test' rabbitmq-server
+	cd ci/events && APUS='$(CURDIR)/$(BIN)/apus' $(GO) test -count=1 -timeout 20m -v . $(ARGS)
+
 ## reloads: reload a proxy RELOADS (100) times under load; no request may fail
 reloads:
 	APUS_RELOADS=$(RELOADS) $(GO) test -count=1 -timeout 30m -v -run TestReloadsUnderLoad ./ci/e2e
@@ -210,7 +216,7 @@ chart-test: build
 
 ##@ Benchmarks
 
-.PHONY: bench-list bench-aio bench-beside bench-iam bench-idle bench-managed bench-replicator
+.PHONY: bench-list bench-aio bench-beside bench-events bench-iam bench-idle bench-managed bench-replicator
 
 ## bench-list: list the benchmarks and what they need
 bench-list:
@@ -231,6 +237,7 @@ bench-console: ; $(call bench)
 bench-container: ; $(call bench)
 bench-ec: ; $(call bench)
 bench-encryption: build ; $(call bench)
+bench-events: build ; $(call bench)
 bench-failover: build ; $(call bench)
 bench-iam: ; $(call bench)
 bench-idle: build ; $(call bench)

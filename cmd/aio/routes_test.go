@@ -65,9 +65,7 @@ func TestOtherAPIsAreRefused(t *testing.T) {
 			assert.Equal(t, "NotImplemented", got.Code)
 			assert.Regexp(t, "apus (user|aio)", got.Message)
 		}
-		for _, path := range []string{"/", "/minio"} {
-			assert.Contains(t, who.want(501, "GET "+path+"?events=s3:ObjectCreated:*&events=s3:ObjectRemoved:*&ping=10", "").body, "event stream")
-		}
+		assert.Contains(t, who.want(501, "GET /?events=s3:ObjectCreated:*&ping=10", "").body, "Listen to each bucket")
 		who.want(501, "GET /minio?replication-metrics=2", "")
 		who.want(501, "DELETE /minio/prefix", "", "X-Minio-Force-Delete", "true")
 		who.want(404, "GET /minio/key?events=1", "")
