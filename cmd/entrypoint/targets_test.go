@@ -24,6 +24,15 @@ func TestTargets(t *testing.T) {
 			env:  "W_ENABLE=on W_ENDPOINT=http://a W_ENABLE_FILE=on W_ENDPOINT_FILE=http://b",
 			want: []aio.Target{{Name: "_-webhook", URL: "http://a"}, {Name: "file-webhook", URL: "http://b"}},
 		},
+		"brokers": {
+			env: "MINIO_NOTIFY_KAFKA_ENABLE_1=on MINIO_NOTIFY_KAFKA_BROKERS_1=a:1,b:2 MINIO_NOTIFY_KAFKA_TOPIC_1=t MINIO_NOTIFY_KAFKA_TLS_1=on " +
+				"MINIO_NOTIFY_KAFKA_TLS_SKIP_VERIFY_1=on MINIO_NOTIFY_KAFKA_SASL_1=on MINIO_NOTIFY_KAFKA_SASL_USERNAME_1=u MINIO_NOTIFY_KAFKA_SASL_PASSWORD_1=p#@ " +
+				"MINIO_NOTIFY_AMQP_ENABLE_1=on MINIO_NOTIFY_AMQP_URL_1=amqp://u:p@mq MINIO_NOTIFY_AMQP_EXCHANGE_1=x MINIO_NOTIFY_AMQP_EXCHANGE_TYPE_1=fanout",
+			want: []aio.Target{
+				{Name: "1-amqp", URL: "amqp://u:p@mq?durable=false&exchange=x&exchange_type=fanout"},
+				{Name: "1-kafka", URL: "kafka://u:p%23%40@a:1,b:2/t?insecure=true&sasl=plain&tls=true"},
+			},
+		},
 		"same name": {
 			env:  "W_ENABLE_A=on W_ENDPOINT_A=http://a W_ENABLE_a=on W_ENDPOINT_a=http://b",
 			want: []aio.Target{{Name: "a-webhook", URL: "http://a"}}, warnings: "twice",
