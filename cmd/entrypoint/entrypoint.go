@@ -63,6 +63,8 @@ func (c Command) Unread(read map[string]bool) (warnings []string) {
 type translation struct {
 	in  Container
 	out Command
+	// certsDir is MinIO's certificate directory, or empty.
+	certsDir string
 }
 
 func newTranslation(c Container) *translation {
@@ -139,7 +141,8 @@ func (t *translation) server() error {
 		return err
 	}
 	home := cmp.Or(line.configDir, path.Join(t.out.Env["HOME"], ".minio"))
-	if !t.useCertificate(cmp.Or(line.certsDir, path.Join(home, "certs"))) && line.certsDir != "" {
+	t.certsDir = cmp.Or(line.certsDir, path.Join(home, "certs"))
+	if !t.useCertificate(t.certsDir) && line.certsDir != "" {
 		t.warn("--certs-dir %s has no %s and %s, so it does not enable TLS", line.certsDir, certFile, keyFile)
 	}
 	if !t.hasCredentials() {
@@ -154,6 +157,7 @@ func (t *translation) server() error {
 // cluster is in memory unless Bitnami's data directory is named or is on a volume.
 func (t *translation) withoutCommand() error {
 	const dataDir, certsDir = "/bitnami/minio/data", "/certs"
+	t.certsDir = certsDir
 	inMemory := slices.ContainsFunc(t.in.Args, func(arg string) bool { return strings.HasPrefix(arg, "--memory") })
 	if !inMemory && (t.out.Env["MINIO_DATA_DIR"] != "" || t.onVolume(dataDir)) {
 		if err := t.storeIn([]string{cmp.Or(t.take("MINIO_DATA_DIR"), dataDir)}, nil); err != nil {

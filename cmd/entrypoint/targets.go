@@ -2,7 +2,9 @@ package entrypoint
 
 import (
 	"errors"
+	"io/fs"
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +17,7 @@ const notifyPrefix = "MINIO_NOTIFY_"
 
 var (
 	notifyVariable = regexp.MustCompile(`^` + notifyPrefix + `([A-Z]+)_`)
+	usesTLS        = regexp.MustCompile(`^(https:|amqps:|kafka:.*[?&]tls=true)`)
 	enableVariable = regexp.MustCompile(`^` + notifyPrefix + `(WEBHOOK|KAFKA|AMQP)_ENABLE(_.+)?$`)
 )
 
@@ -61,7 +64,7 @@ func (t *translation) addTarget(v targetVariables, settings map[string]string) {
 	for _, w := range warnings {
 		t.warn("%s %s", v.name(w.Key), w.Text)
 	}
-	targets := append(slices.Clone(t.out.Targets), aio.Target{Name: converted.Name, URL: converted.URL, Token: converted.Token})
+	targets := append(slices.Clone(t.out.Targets), aio.Target{Name: converted.Name, URL: converted.URL, Token: converted.Token, CACert: t.authoritiesFor(converted.URL)})
 	if note, ok := errors.AsType[miniotarget.Note](err); ok {
 		t.warn("%s is ignored: %s %s", v.name("enable"), v.name(note.Key), note.Text)
 	} else if err := (aio.Config{Targets: targets}).Validate(); err != nil {
@@ -69,6 +72,21 @@ func (t *translation) addTarget(v targetVariables, settings map[string]string) {
 	} else {
 		t.out.Targets = targets
 	}
+}
+
+// authoritiesFor returns the certificates in MinIO's directory CAs, if a target's URL has a use for them.
+func (t *translation) authoritiesFor(url string) (certificates []byte) {
+	if t.certsDir == "" || !usesTLS.MatchString(url) {
+		return nil
+	}
+	dir := path.Join(t.certsDir, "CAs")
+	entries, _ := fs.ReadDir(t.in.Root, t.inRoot(dir)) // the directory is optional
+	for _, entry := range entries {
+		if text, err := t.readText(path.Join(dir, entry.Name())); err == nil && strings.Contains(text, "-----BEGIN CERTIFICATE-----") {
+			certificates = append(certificates, text+"\n"...)
+		}
+	}
+	return certificates
 }
 
 // warnOfOtherTargets takes the variables that belong to no target. Those of the types that apus lacks get one warning together.

@@ -1,6 +1,8 @@
 package entrypoint_test
 
 import (
+	"encoding/pem"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -56,4 +58,14 @@ func TestTargets(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTargetsTrustMinIOsAuthorities(t *testing.T) {
+	server := httptest.NewTLSServer(nil)
+	server.Close()
+	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
+	env := strings.ReplaceAll("W_ENABLE_A=on W_ENDPOINT_A=https://a W_ENABLE_B=on W_ENDPOINT_B=http://b", "W_", "MINIO_NOTIFY_WEBHOOK_")
+	got, err := translate("server /data", env, files{"root/.minio/certs/CAs/ca.crt": ca, "root/.minio/certs/CAs/notes": "text", "root/.minio/certs/CAs/..data/": ""})
+	require.NoError(t, err)
+	require.Equal(t, []aio.Target{{Name: "a-webhook", URL: "https://a", CACert: []byte(ca + "\n")}, {Name: "b-webhook", URL: "http://b"}}, got.Targets)
 }
