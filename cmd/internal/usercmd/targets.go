@@ -253,7 +253,7 @@ func (s *session) removeTarget(ctx context.Context, args []string) (report, erro
 	name := strings.ToLower(args[0])
 	_, err := s.client.Call(ctx, "DeleteTarget", "Target", name)
 	if iamapi.HasCode(err, "DeleteConflict") {
-		err = fmt.Errorf(`%w To discard them, run "apus target discard %s"`, err, name)
+		err = fmt.Errorf(`the target %s has a backlog; wait until it is delivered, or run "apus target discard %[1]s"`, name)
 	}
 	return report{map[string]string{"Name": name}, fmt.Sprintf("Removed the target %s. Rules that still name it send no events.\n", name)}, err
 }
