@@ -111,7 +111,7 @@ func (s *dbTask) prepare(ctx context.Context) (exists, done bool, err error) {
 			reclaimable, err = s.db.Reclaimable(ctx, now, s.reclaimAge)
 		}
 	}
-	if err == nil && s.info.Account == swift.EventsAccount && s.info.Container != "" && s.reclaimAge > eventTombstoneAge {
+	if err == nil && s.info.Account == swift.EventsAccount && s.info.ContainerReplication != nil && s.reclaimAge > eventTombstoneAge {
 		_, err = s.db.Reclaim(ctx, swift.TimestampOf(now.Add(-eventTombstoneAge)), syncAge)
 	}
 	switch {
