@@ -166,6 +166,9 @@ func (j *healedChecker) addLive(ring string, r *Record) {
 		j.fail("queues", "record", p.String(), "the record of a finished write remains; %s", describe([]*Record{r}))
 		return
 	}
+	if p.Account == eventsAccount && p.Container == "status" { // no container lists it
+		return
+	}
 	if over, err := swift.ParseTimestamp(r.Metadata["X-Delete-At"]); err == nil && over.Time().Add(j.Late).Before(j.Now) {
 		j.fail("objects", "expired", p.String(), "the object expired at %s, %v before the check, but still exists; %s",
 			r.Metadata["X-Delete-At"], j.Now.Sub(over.Time()), describe([]*Record{r}))

@@ -20,6 +20,12 @@ const misplacedAccount = ".misplaced_objects"
 // recordAccount has the records of versioned keys in strong policies, which no container lists, and the queues of their intents.
 const recordAccount = ".versioning"
 
+// eventsAccount has the queues of event notifications, and the status of each target.
+const eventsAccount = ".events"
+
+// identitiesAccount has the records of the iam filter. Their rows have only a name, and access keys have none.
+const identitiesAccount = ".iam"
+
 func (j *healedChecker) checkDatabases() {
 	all := map[swift.Path][]*Database{}
 	for i := range j.Seen.Databases {
@@ -216,6 +222,12 @@ func (j *healedChecker) checkQueue(d *Database, rows map[string]*Row) {
 			j.fail("queues", "misplaced", name, "%s is still in the reconciler queue on %s", name, d.Device)
 		case d.root().Account == recordAccount:
 			j.fail("queues", "intent", name, "the object-expirer has not cleaned up after this write, which %s still has in %s", d.Device, d.Container)
+		case d.root().Account == eventsAccount:
+			j.fail("queues", "event", name, "%s still has this row in %s", d.Device, d.Container)
+		case d.root().Account == identitiesAccount:
+			if j.live[policyOf(d.root(), d.Policy)][name] == nil {
+				j.fail("rows", "ghost", d.root().String()+"/"+name, "%s lists a record that does not exist", d.Device)
+			}
 		case !j.reclaimable(swift.TimestampOf(time.Unix(due, 0))) && j.unknown(target, row.Timestamp):
 			// The expirer retries for reclaim_age, because the write may be on a node that is down.
 		case err == nil && time.Unix(due, 0).Add(j.Late).Before(j.Now):

@@ -40,9 +40,9 @@ func (d *Database) path() swift.Path { return swift.Path{Account: d.Account, Con
 // root returns the container whose objects the database lists.
 func (d *Database) root() swift.Path { return cmp.Or(d.Root, d.path()) }
 
-// isQueue reports whether the rows are tasks for a daemon, which have no objects.
+// isQueue reports whether the rows describe no objects, because they are tasks for a daemon or the names of records.
 func (d *Database) isQueue() bool {
-	return d.root().Account == QueueAccount || d.root().Account == misplacedAccount || d.root().Account == recordAccount
+	return slices.Contains([]string{QueueAccount, misplacedAccount, recordAccount, eventsAccount, identitiesAccount}, d.root().Account)
 }
 
 // AccountUsage returns the usage that the container should report to its account. The objects of a

@@ -36,6 +36,7 @@ type browserUpload struct {
 
 // postObject turns the PUT req into a signed form, and returns its body.
 func (c *call) postObject(req *http.Request, r *request, user *target.User) (body string) {
+	c.form = true
 	u := &browserUpload{
 		fields:  map[string]string{"key": c.op.Key, "success_action_status": "200"},
 		expires: c.Now().Add(10 * time.Minute), user: *user,

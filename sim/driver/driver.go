@@ -169,7 +169,7 @@ func (b *Bucket) Do(ctx context.Context, op reference.Op, d Delivery) []*referen
 		send = (*call).useConsole
 	}
 	result := send(c)
-	return []*reference.Record{{Op: op, Result: result, Start: c.start, End: b.Now()}}
+	return []*reference.Record{{Op: op, Result: result, Start: c.start, End: b.Now(), Form: c.form}}
 }
 
 // call is an operation in progress.
@@ -179,6 +179,7 @@ type call struct {
 	ctx   context.Context
 	op    *reference.Op
 	start time.Time
+	form  bool // it has been sent as PostObject
 }
 
 type request struct {

@@ -26,6 +26,8 @@ type Fault struct {
 	Server daemon.Kind
 	// Method, if set, counts only the sub-requests with that method.
 	Method string
+	// Account, if set, counts only the sub-requests to storage servers for that account.
+	Account string
 	// Spared, if set, is a machine that the fault does not hit.
 	Spared string
 }
@@ -56,6 +58,9 @@ func (f Fault) String() string {
 	if where = cmp.Or(where, fmt.Sprintf("on %d replicas", f.Replicas)); f.Spared != "" {
 		where += " other than " + f.Spared
 	}
+	if f.Account != "" {
+		where = "for " + f.Account + " " + where
+	}
 	what := "sub-request"
 	if f.Writes {
 		what = "writing sub-request"
@@ -73,6 +78,8 @@ func writes(req *web.Request) bool {
 func (f Fault) counts(req *web.Request) bool {
 	switch {
 	case f.Method != "" && req.Method != f.Method:
+		return false
+	case f.Account != "" && !strings.Contains(req.Path, "/"+f.Account+"/"):
 		return false
 	case f.Effect == Truncate || f.Effect == Abandon: // no other response has a body
 		return req.Method == http.MethodGet

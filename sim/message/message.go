@@ -34,6 +34,8 @@ type Scheduler struct {
 	Serving func(machine string, kind daemon.Kind, req *web.Request) func(*web.Response)
 	// Decide, if set, chooses the effect on each request to a storage server that no fault or noise hits.
 	Decide func(machine string, kind daemon.Kind, req *web.Request) Effect
+	// Owner, if set, may return the tag of the client's request that waits for a request to a storage server, whatever its transaction ID.
+	Owner func(kind daemon.Kind, req *web.Request) string
 	// IsReadFirst, if set, selects the replica that misses a write when a fault lets one miss it. Otherwise
 	// it is the first that the write reaches.
 	IsReadFirst func(machine string, kind daemon.Kind, req *web.Request) bool
@@ -161,6 +163,9 @@ type server struct {
 
 func (s server) Serve(ctx context.Context, req *web.Request) *web.Response {
 	r, ofDaemon := s.owner(req.Header.Get("X-Trans-Id"))
+	if ofDaemon && s.Owner != nil {
+		r, ofDaemon = s.owner(s.Owner(s.kind, req))
+	}
 	effect := r.decide(func(c *counter) bool { return c.atServer(s, req) })
 	if effect == Deliver {
 		effect = s.disturbs(ofDaemon, s.machine, s.kind, req)

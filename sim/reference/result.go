@@ -92,6 +92,10 @@ type Record struct {
 	// Stamp, unless it is 0, is the timestamp under which the storage servers got a write. It decides the
 	// order of overlapping writes of a key.
 	Stamp int64
+	// Form reports an upload that was sent as PostObject.
+	Form bool
+	// Stored, unless it is zero, is when the first write of the key has reached an object server.
+	Stored time.Time
 }
 
 // Effect is what an observer of the storage servers knows about a write.

@@ -18,15 +18,16 @@ import (
 // bucket is a bucket with its script and its checker.
 type bucket struct {
 	*driver.Bucket
-	run       *run
-	generator *generator
-	checker   *reference.Checker
-	registers *reference.Registers // may be nil
-	created   bool                 // a request to create it has succeeded
-	unchecked bool                 // the model can say no more, but the requests go on
-	disturbed bool                 // the replicas may differ, and the checker does not know yet
-	deleted   time.Time            // the end of the last DeleteBucket that may have succeeded
-	excused   bool                 // an object may lack its row
+	run          *run
+	generator    *generator
+	checker      *reference.Checker
+	registers    *reference.Registers // may be nil
+	subscription *subscription        // nil unless it gets rules for event notifications
+	created      bool                 // a request to create it has succeeded
+	unchecked    bool                 // the model can say no more, but the requests go on
+	disturbed    bool                 // the replicas may differ, and the checker does not know yet
+	deleted      time.Time            // the end of the last DeleteBucket that may have succeeded
+	excused      bool                 // an object may lack its row
 	// sharesParts reports that a manifest has been copied. The collector then keeps all parts of its upload.
 	sharesParts bool
 	// staleListing reports that the last lifecycle pass may have met an outdated row.

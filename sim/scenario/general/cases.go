@@ -89,6 +89,9 @@ func (r *run) readCaseOptions() (err error) {
 	}
 	s.batches, r.mode = batches(w, kind, s.mode), budget
 	r.watchesHealth, r.fuzzes = w.Options[HealthOption] == "on", w.Options[FuzzOption] == "on"
+	if err := r.readEventsOption(); err != nil {
+		return err
+	}
 	if text, given := w.Options[CaseOption]; given {
 		if s.only, _ = strconv.Atoi(text); s.only < 1 || s.only > s.count() { // it is 0 if the text is no number
 			return fmt.Errorf("the option %s is %q; seed %d has the cases 1 to %d", CaseOption, text, w.Seed, s.count())
@@ -134,9 +137,11 @@ func (r *run) runCases(ctx context.Context) error {
 		}
 		if err := r.endBatch(ctx, i+1, batch[0]); err != nil {
 			return err
+		} else if err := r.repairQueues(ctx, i); err != nil {
+			return err
 		}
 	}
-	switch {
+	switch r.drainQueues(ctx); {
 	case r.failed():
 	case r.fuzzes:
 		return r.fuzz(ctx)
@@ -194,6 +199,7 @@ func (r *run) runCase(ctx context.Context, n int, kind string) error {
 	if r.noteChange(); kind == operatorCases {
 		return c.recover(ctx)
 	} else if r.operator != nil { // its faults go on
+		c.subscription.checkDelay()
 		return nil
 	}
 	_, err := r.outages.undo(ctx, func(outage) bool { return true })
@@ -201,6 +207,7 @@ func (r *run) runCase(ctx context.Context, n int, kind string) error {
 		c.readUnrepaired(ctx)
 	}
 	time.Sleep(suppressionTime)
+	c.subscription.checkDelay()
 	if r.checkIdleConnections(); faulted {
 		r.checkAcknowledged(ctx)
 		r.noteNoise() // so that the repair runs the replicators
@@ -253,6 +260,7 @@ func (r *run) drawCase(n int, name, kind string) *smallCase {
 	}
 	c.bucket = r.addNamedBucket(fmt.Sprint("bucket", n), name, features)
 	g := c.generator
+	c.subscribe(name, g.cfg.Strong)
 	switch {
 	case r.operator != nil:
 		c.drawManagedScript(kind)
@@ -275,6 +283,7 @@ func (r *run) drawCase(n int, name, kind string) *smallCase {
 		c.rounds = g.smallScript(nil)
 		c.drawMistakes()
 	}
+	c.subscription.aimAtQueues(c.rounds)
 	return c
 }
 
@@ -391,6 +400,9 @@ func (r *run) endBatch(ctx context.Context, n int, kind string) error {
 	if r.phasesEnded, r.mode = n-1, budget; kind == raceCases || kind == pairwiseCases {
 		r.mode = calm
 	}
+	if r.targets != nil {
+		r.setTargetFault("")
+	}
 	var err error
 	if oneIn(4, "single pass") {
 		err = r.checkSinglePass(ctx, &phase{number: n})
@@ -410,6 +422,7 @@ func (r *run) endBatch(ctx context.Context, n int, kind string) error {
 			b.readObjects(ctx)
 		}
 		b.checkRegisters()
+		b.subscription.checkEvents(ctx)
 	}
 	if oneIn(6, "days") || r.features != nil { // a run with the option is about these features
 		return r.collectCases(ctx)

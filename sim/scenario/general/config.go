@@ -2,6 +2,7 @@ package general
 
 import (
 	"cmp"
+	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -171,6 +172,9 @@ func (r *run) tune(l *layout.Cluster) {
 	l.Proxy = append(l.Proxy, "allow_account_management = true")
 	l.Container = append(l.Container, harness.SyncHostsOption)
 	l.Policies = r.policies
+	if r.targets != nil {
+		l.IAMSecret = base64.StdEncoding.EncodeToString([]byte("the filter's secret has 32 bytes"))
+	}
 	l.Filters = map[string][]string{"s3api": append(clientOptions(),
 		fmt.Sprint("immutable_parts = ", r.model.ImmutableParts), fmt.Sprint("s3_acl = ", r.s3ACL), fmt.Sprint("default_checksum = ", r.model.DefaultChecksum != ""),
 	)}

@@ -62,7 +62,7 @@ func (r *run) inspect(ctx context.Context) (*check.Seen, []check.Violation, erro
 	problems = slices.Concat(check.CompetingRanges(seen), seen.Undecryptable, r.plaintextETags(seen), r.replicas.invented(seen), problems, r.strayFragments(), r.unqueued(seen))
 	return seen, slices.DeleteFunc(problems, func(v check.Violation) bool {
 		b := excusing(r.finished, v)
-		return b != nil && b.owns(v.Path)
+		return b != nil && b.owns(v.Path) || r.concernsBusyQueue(v)
 	}), nil
 }
 

@@ -34,6 +34,8 @@
 //   - outages, in long runs: nodes, absence (one long outage), blackouts (of all nodes), or space
 //     (full disks).
 //   - health, mistakes, fuzz, s3_acl, encryption, read_only: on or off.
+//   - events, in small cases: on (every bucket gets rules for event notifications) or off. By default one seed in seven has
+//     two webhooks, of which one fails, and half of its buckets get rules (subscriptions.go, targets.go).
 //   - subject, in the mode backend: objects, fragments, updates, rows, containers, shards,
 //     misplaced, sync, or synced-shards.
 //   - rings, in the mode backend: same, changed, conflicting, or increased.
@@ -133,6 +135,14 @@
 //     queue or a replaced one still is, or a container update is still in async_pending or has
 //     never reached its server.
 //   - reclaim/early: A request has written a tombstone whose reclaim_age began before it.
+//   - events/lost: An acknowledged write that a rule selects has no event with its name, key, version, ETag and size, or an
+//     object or version has expired without one. In an eventual policy, a rule applies once the proxies' caches have expired.
+//   - events/phantom: An event is malformed or outside the rules, or its write was never sent, was refused, has reached no
+//     server, or has found nothing to delete.
+//   - events/final: In a strong policy, a key's events in the order of their sequencers do not lead to its listed versions
+//     within three minutes, or two acknowledged writes have their sequencers in the wrong order. Two deletions of versions have no
+//     order unless the key's timestamp has changed between them.
+//   - events/delayed: A working target waits more than a minute in a healthy cluster, or a queue is not empty in the end.
 //   - managed/…, iam/…: See the packages managed and iam.
 //   - no leak/unread: A pooled connection has an unread response.
 //
@@ -193,6 +203,10 @@
 //     synced-shards meet no ring changes, and their content types are not compared. The storage
 //     policy of a deleted container is not compared, nor that of one which was re-created during a
 //     pass. Nothing checks that removed metadata items are reclaimed.
+//   - Long runs have no event notifications. No run removes a rule or a target, fills a backlog, or listens to a bucket. An eventual
+//     policy gets rules only while the cluster is healthy. Events are not compared with the listing once the bucket may have been
+//     deleted. An event of the object-expirer counts as a phantom only if the bucket has no lifecycle rule and no expiry time, or by
+//     events/final. The size of a static large object's event is not compared.
 //   - No run uses rsync, nested manifests, or bucket policies with conditions on tags, locks,
 //     listings or preconditions.
 //   - Wrong clocks in eventually consistent policies, and Keystone during faults of nodes, are left

@@ -23,6 +23,7 @@ type exchange struct {
 
 	console bool // it goes through the web console, and the scheduler cannot tell its sub-requests
 
+	alone        bool // no other request or pass overlaps it
 	begun        time.Duration
 	disconnected bool
 	records      []*reference.Record
@@ -54,6 +55,7 @@ func (e *exchange) send(ctx context.Context) {
 	defer cancel()
 	e.request.Disconnect = func() { e.disconnected = e.disconnected || e.records == nil; cancel() }
 	e.begun = e.bucket.run.world.Now()
+	defer e.bucket.beginWrite(e.Op, e.proxy, e.tag())()
 	e.records = e.bucket.Do(ctx, e.Op, driver.Delivery{Proxy: e.proxy, Tag: e.tag(), Console: e.console, Midway: func() error {
 		if e.midway(); e.disconnects {
 			e.disconnected = true
@@ -135,6 +137,7 @@ func (e *exchange) classify(machines reference.Health, since time.Duration) {
 			e.noteFailedWrite(rec, killed)
 		}
 		b.noteQueuedRows(rec)
+		b.noteWrite(rec, e.tag(), e.presence(rec))
 		b.created = b.created || rec.Kind == reference.CreateBucket && rec.Result.OK()
 		e.checkSpace(rec, since)
 		effect := [...]string{"", "  [no server has stored it]", "  [a server has stored it]"}[rec.Effect]

@@ -105,13 +105,14 @@ func (c *toolCase) fitsNowhere(op ref.Op) bool {
 	return sized && c.exact && !slices.ContainsFunc(c.run.disks(), func(d *disk.Disk) bool { return d.Free().Bytes-reserved.Bytes >= int64(op.Size) })
 }
 
-// objectFiles lists the data files, metadata files and tombstones of a single node. It returns nothing for other deployments.
+// objectFiles lists the data files, metadata files and tombstones of a single node, apart from the statuses of targets. It returns
+// nothing for other deployments.
 func (r *run) objectFiles() (names []string) {
 	if r.deployment != singleNode {
 		return nil
 	}
 	err := harness.WalkFiles(r.cluster.Inspect(0), path.Join("/srv/node", r.cluster.Nodes()[0].Devices[0], "objects"), func(name string) error {
-		if slices.Contains([]string{".data", ".meta", ".ts"}, path.Ext(name)) {
+		if slices.Contains([]string{".data", ".meta", ".ts"}, path.Ext(name)) && !r.isTargetStatus(name) {
 			names = append(names, name)
 		}
 		return nil

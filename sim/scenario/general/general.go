@@ -94,6 +94,8 @@ type run struct {
 	forgotten atomic.Bool       // the operator has given up data
 	nextCase  time.Duration
 
+	targets *targets // nil unless buckets may have event notifications
+
 	phasesEnded   int
 	convergedAt   time.Duration
 	changedAt     time.Time     // of the last write by a client or a daemon, on the cluster's clocks
@@ -156,6 +158,7 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	}
 	r.task.abort()
 	if err != nil {
+		r.closeTargets()
 		return nil, errors.Join(err, r.cluster.Stop())
 	}
 	r.stop(ctx)
@@ -176,6 +179,7 @@ func (r *run) stop(ctx context.Context) {
 		r.checkLeaks()
 	}
 	r.report.Violations = append(r.report.Violations, harness.Shutdown(r.cluster)...)
+	r.closeTargets()
 	if !r.failed() && r.operator != nil {
 		time.Sleep(harness.LeakTimeout)
 		synctest.Wait()
@@ -260,6 +264,9 @@ func (r *run) start(ctx context.Context) error {
 	}
 	if repairs := !r.short && r.deployment == manual; err == nil && repairs && r.world.Stream("new accounts").IntN(8) == 0 {
 		err = r.createAccounts(ctx)
+	}
+	if err == nil {
+		err = r.addTargets(ctx)
 	}
 	if r.operator == nil { // its policies are strong
 		time.Sleep(cacheTime)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"apus/faults/catalog"
+	"apus/impl/swift"
+	"apus/sim/engine"
 	"apus/sim/reference"
 	"apus/sim/scenario/harness"
 )
@@ -50,7 +52,7 @@ func (r *run) checkLeaks() {
 	time.Sleep(abandonedTime)
 	synctest.Wait()
 	r.report.Checks++
-	r.report.Violations = append(r.report.Violations, harness.FindLeaks(r.cluster, r.bodies, r.baseline)...)
+	r.report.Violations = append(r.report.Violations, r.findLeaks(r.baseline)...)
 	for i, n := range r.cluster.Nodes() {
 		if r.outages.mayKeepTempFiles(n.Name) || r.report.Faults["daemon-disk-error"] > 0 {
 			continue
@@ -62,6 +64,17 @@ func (r *run) checkLeaks() {
 			}
 		}
 	}
+}
+
+// findLeaks returns what the cluster has not released. Proxies with the iam filter poll the targets and their queues.
+func (r *run) findLeaks(baseline harness.GoroutineSnapshot) []engine.Violation {
+	if r.deployment == manual && r.targets == nil {
+		return harness.FindLeaks(r.cluster, r.bodies, baseline)
+	}
+	return harness.FindLeaksBesidePolls(r.cluster, r.bodies, baseline, []swift.Path{
+		{Account: swift.IdentitiesAccount, Container: "records"},
+		{Account: swift.EventsAccount, Container: "target-" + reliable}, {Account: swift.EventsAccount, Container: "target-" + unreliable},
+	})
 }
 
 // tempFiles lists the temporary directories of a node. It returns nothing if the disk has failed.

@@ -67,6 +67,9 @@ func separateNodeTicks(machine string, c host.Clock) host.Clock {
 // found creates the managed cluster, with the users and the options that the clients need.
 func (r *run) found(ctx context.Context) {
 	l := layout.Cluster{Users: layout.TestUsers()[1:4]}
+	if r.targets != nil { // only the reseller administrator can register them
+		l.Users = layout.TestUsers()[:4]
+	}
 	addUsers(&l)
 	users := []string{"proxy-server", "filter:tempauth", "access_key_account=" + l.AccessKeyAccount}
 	for _, u := range l.Users {
@@ -115,6 +118,9 @@ func (r *run) runManaged(ctx context.Context) error {
 	r.readBackManaged(ctx)
 	if r.policies = r.operator.Policies(); !r.failed() && rng.IntN(3) == 0 {
 		err = r.runManagedCase(ctx, n+1, toolCases)
+	}
+	if err == nil {
+		r.drainQueues(ctx)
 	}
 	return err
 }
@@ -259,7 +265,7 @@ func (r *run) checkManagedLeaks() {
 	r.report.Checks++
 	anyNumber := r.baseline
 	anyNumber.Count = math.MaxInt32
-	r.report.Violations = append(r.report.Violations, harness.FindLeaks(r.cluster, r.bodies, anyNumber)...)
+	r.report.Violations = append(r.report.Violations, r.findLeaks(anyNumber)...)
 }
 
 // observer implements managed.Clients.

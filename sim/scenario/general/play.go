@@ -94,18 +94,23 @@ func (b *bucket) playBeside(ctx context.Context, rd round, pass func()) []*excha
 	if b.run.failed() {
 		return nil
 	}
+	var rival func(*message.Client)
+	if changesObjects(rd) {
+		rival = b.subscription.beforeWrites(ctx)
+	}
 	begun := b.run.world.Now()
-	exchanges := b.overlap(ctx, b.admit(rd), pass)
+	exchanges := b.overlap(ctx, b.admit(rd), pass, rival)
 	if len(exchanges) == 0 {
 		return nil
 	}
 	time.Sleep(b.pauseAfter(exchanges, begun))
 	health := b.run.outages.health(begun)
-	alone := len(exchanges) == 1 && pass == nil
+	alone := len(exchanges) == 1 && pass == nil && rival == nil
 	var records []*reference.Record
 	var repeats bool
 	for _, e := range exchanges {
 		b.run.scheduler.Remove(e.tag())
+		e.alone = alone
 		e.classify(health, begun)
 		records = append(records, e.records...)
 	}
@@ -149,11 +154,12 @@ func (b *bucket) admit(rd round) (exchanges []*exchange) {
 }
 
 // overlap sends the exchanges of a round, in a race if there are several clients or a pass. It returns those that it has sent.
-func (b *bucket) overlap(ctx context.Context, exchanges []*exchange, pass func()) []*exchange {
+// rival, if not nil, is a further client that the model does not know.
+func (b *bucket) overlap(ctx context.Context, exchanges []*exchange, pass func(), rival func(*message.Client)) []*exchange {
 	switch {
 	case len(exchanges) == 0:
 		return nil
-	case len(exchanges) == 1 && pass == nil && !exchanges[0].follows:
+	case len(exchanges) == 1 && pass == nil && rival == nil && !exchanges[0].follows:
 		exchanges[0].send(ctx)
 		return exchanges
 	}
@@ -172,6 +178,9 @@ func (b *bucket) overlap(ctx context.Context, exchanges []*exchange, pass func()
 		own := rest[:n]
 		race.Go(steps, func(c *message.Client) { b.sendInOrder(ctx, c, own) })
 		rest = rest[n:]
+	}
+	if rival != nil {
+		race.Go(subRequests(reference.PutSetting, false), rival)
 	}
 	race.Wait()
 	sent := slices.DeleteFunc(slices.Clone(exchanges), func(e *exchange) bool { return e.records == nil })

@@ -101,6 +101,7 @@ type replicaWrite struct {
 // change is a request that may have changed a server.
 type change struct {
 	replicaWrite
+	arrived   time.Duration
 	revocable bool         // it is a step of a metadata update, which the proxy may abort
 	ownerOnly bool         // it changes a setting that only the owner of the account may
 	isEffect  bool         // it is an effect of a record, which may be that of another request
@@ -140,7 +141,7 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 		l.stamps[w.object] = append(l.stamps[w.object], swift.Timestamp{})
 	}
 	floor, moves, queued := l.newest[w.replica], l.moves[kind], l.expiring[w.replica]
-	c := &change{replicaWrite: w, revocable: req.Header.Get(metaupdate.PhaseHeader) != "", sendsRow: req.Header.Get("X-Container-Host") != ""}
+	c := &change{replicaWrite: w, arrived: l.run.world.Now(), revocable: req.Header.Get(metaupdate.PhaseHeader) != "", sendsRow: req.Header.Get("X-Container-Host") != ""}
 	if c.isEffect = req.Header[swift.BackendPrechecked] != nil; w.object.Object == "" {
 		c.ownerOnly = slices.ContainsFunc(ownerHeaders(), func(name string) bool {
 			return req.Header[name] != nil || req.Header[removal(name)] != nil

@@ -67,8 +67,13 @@ func (r *run) runToolCase(ctx context.Context, n int, name string) error {
 	c.note("deployment %s, storage policy %s, strong consistency = %t", r.deployment, c.policy.Name, c.policy.Strong)
 	rounds, faults := c.drawRounds(rng), r.faultsSoFar()
 	defer c.freeDisks()
+	c.subscribe(name, c.policy.Strong)
 	c.create(ctx)
 	for i := 0; i < len(rounds) && !r.failed(); i++ {
+		if i == len(rounds)-1 && c.full == nil { // the last round deletes the bucket
+			c.subscription.checkDelay()
+			c.subscription.checkEvents(ctx)
+		}
 		if err := c.playTools(ctx, i+1, rounds[i]); err != nil {
 			return err
 		}
@@ -209,6 +214,11 @@ func (c *toolCase) runTools(ctx context.Context, n int, tools []tool, crashes bo
 			programs = append(programs, func(racer *message.Client) {
 				t.run(&client{toolCase: c, rng: rng, number: i + 1, racer: racer, swift: c.usesSwift() && rng.IntN(3) == 0}, ctx)
 			})
+		}
+	}
+	if !slices.ContainsFunc(tools, func(t tool) bool { return t.name == remover.name || t.name == switcher.name }) {
+		if rival := c.subscription.beforeWrites(ctx); rival != nil {
+			programs = append(programs, rival)
 		}
 	}
 	if c.exact = len(programs) == 1 && !crashes; c.exact || crashes {

@@ -11,6 +11,7 @@ import (
 	"apus/sim/driver"
 	"apus/sim/message"
 	ref "apus/sim/reference"
+	"apus/sim/scenario/events"
 )
 
 // This file has the clients that act on what they read, as backup and sync tools do.
@@ -56,12 +57,15 @@ func (c *client) do(ctx context.Context, op ref.Op) *ref.Record {
 		c.racer.Begin(request)
 	}
 	begun, tooLarge := r.world.Now(), c.fitsNowhere(op)
-	records := c.Do(ctx, op, driver.Delivery{Proxy: c.rng.IntN(proxies), Tag: tag, Midway: func() error { request.Yield(); return nil }})
+	proxy := c.rng.IntN(proxies)
+	defer c.beginWrite(op, proxy, tag)()
+	records := c.Do(ctx, op, driver.Delivery{Proxy: proxy, Tag: tag, Midway: func() error { request.Yield(); return nil }})
 	for _, rec := range records {
 		rec.Step, rec.Delayed = op.Step, request.Delays().Longest >= r.postQuorumTimeout()
 		c.record(rec, begun, c.number, fmt.Sprintf("  [client %d, %v]", c.number, rec.End.Sub(rec.Start).Round(100*time.Microsecond)))
 		c.checkStatus(rec, tooLarge)
 		c.enter(rec, c.prunes)
+		c.noteWrite(rec, tag, events.Unknown)
 	}
 	time.Sleep(2 * clockStep) // so that timestamps follow the order of the client's requests
 	return records[0]

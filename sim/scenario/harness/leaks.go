@@ -30,11 +30,23 @@ func SnapshotGoroutines() GoroutineSnapshot {
 }
 
 // countStacks counts the goroutines with the world stopped. runtime.NumGoroutine can include one that has exited.
-func countStacks() int {
+func countStacks() int { return bytes.Count(allStacks(), []byte("\n\ngoroutine ")) + 1 }
+
+// stacksByGoroutine returns the stack of each goroutine by its ID.
+func stacksByGoroutine() map[string]string {
+	all := map[string]string{}
+	for stack := range strings.SplitSeq(string(allStacks()), "\n\n") {
+		id, _, _ := strings.Cut(stack, " [")
+		all[id] = stack
+	}
+	return all
+}
+
+func allStacks() []byte {
 	for size := 1 << 20; ; size *= 2 {
 		stacks := make([]byte, size)
 		if n := runtime.Stack(stacks, true); n < size {
-			return bytes.Count(stacks[:n], []byte("\n\ngoroutine ")) + 1
+			return stacks[:n]
 		}
 	}
 }
