@@ -150,6 +150,8 @@ func (q Queue) List(ctx context.Context, r Range) (page Page, err error) {
 	switch {
 	case resp.Status == http.StatusNotFound, resp.Status == http.StatusNoContent:
 		return page, nil
+	case resp.Status == http.StatusPreconditionFailed && r.Limit > 0:
+		return q.listInPages(ctx, r)
 	case !resp.OK():
 		return page, Unexpected(req, resp)
 	case err != nil:
@@ -172,6 +174,22 @@ func (q Queue) List(ctx context.Context, r Range) (page Page, err error) {
 	}
 	page.Total, _ = strconv.ParseInt(resp.Header.Get("X-Container-Object-Count"), 10, 64) // an account has none
 	return page, nil
+}
+
+// listInPages is List for a Limit above the cluster's container_listing_limit.
+func (q Queue) listInPages(ctx context.Context, r Range) (all Page, err error) {
+	limit := r.Limit
+	for r.Limit = 0; len(all.Rows) < limit; r.After = all.Rows[len(all.Rows)-1].Name {
+		page, err := q.List(ctx, r)
+		if err != nil {
+			return Page{}, err
+		} else if len(page.Rows) == 0 {
+			return all, nil
+		}
+		all = Page{append(all.Rows, page.Rows...), page.Total}
+	}
+	all.Rows = all.Rows[:limit]
+	return all, nil
 }
 
 // Drain passes the rows in a range to consume, a page at a time, and removes those that it returns, also with an error. An
