@@ -38,10 +38,7 @@ func (h *History) Order() error {
 
 // sequencer returns the lowest sequencer of an acknowledged write, or "". A repeated completion describes the write of an earlier one.
 func (h *History) sequencer(w *Write) (lowest string) {
-	repeats := func(o *Write) bool {
-		return o != w && o.Kind == ref.Complete && o.Upload == w.Upload && !o.Start.After(w.End)
-	}
-	if !w.acknowledged() || w.Kind == ref.Complete && slices.ContainsFunc(h.writes, repeats) {
+	if !w.acknowledged() || h.repeats(w) {
 		return ""
 	}
 	for _, e := range h.events {

@@ -143,12 +143,31 @@ func (h *History) mismatch(e Event, w *Write) string {
 		return ""
 	}
 	switch etag, size := h.content(w); {
+	case e.ETag == "" && w.Result.Status == http.StatusAccepted: // a newer write has superseded it, so Swift has not read its body
+	case e.Size == nil && e.ETag == etag && h.repeatsReplaced(w):
 	case e.ETag == "" || etag != "" && e.ETag != etag:
 		return "the ETag is " + etag
 	case e.Size == nil || size >= 0 && *e.Size != size:
 		return fmt.Sprint("the size is ", size)
 	}
 	return ""
+}
+
+// repeats reports whether a request is a completion whose object another request may have stored.
+func (h *History) repeats(w *Write) bool {
+	return w.Kind == ref.Complete && slices.ContainsFunc(h.writes, func(o *Write) bool {
+		return o != w && o.Kind == ref.Complete && o.Upload == w.Upload && !o.Start.After(w.End)
+	})
+}
+
+// repeatsReplaced reports whether that object may also be gone. Nothing then records its size.
+func (h *History) repeatsReplaced(w *Write) bool {
+	isFirst := func(o *Write) bool { return o.Kind == ref.Complete && o.Upload == w.Upload }
+	writes := h.writesOf(w.Key)
+	i := slices.IndexFunc(writes, isFirst)
+	return i >= 0 && h.repeats(w) && slices.ContainsFunc(writes, func(o *Write) bool {
+		return !isFirst(o) && !o.Start.After(w.End) && (!o.acknowledged() || !o.End.Before(writes[i].Start))
+	})
 }
 
 // Lost returns an error if an acknowledged write lacks an event at a target.
