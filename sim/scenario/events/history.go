@@ -140,6 +140,11 @@ func (h *History) addBucketDeletion(rec *ref.Record) {
 	}
 }
 
+// Selecting returns the number of rules that select an upload of a key.
+func (h *History) Selecting(key string) int {
+	return len(slices.DeleteFunc(slices.Clone(h.Rules), func(r *Rule) bool { return !r.selects(key, notification.Put) }))
+}
+
 // Lacks reports whether the bucket exists, and may lack one of its first n rules.
 func (h *History) Lacks(n int) bool {
 	h.mu.Lock()

@@ -122,17 +122,18 @@ func changesObjects(rd round) bool {
 	return len(writes) > 0 && !slices.ContainsFunc(writes, func(s *step) bool { return s.Key == "" && s.Kind != ref.DeleteMany })
 }
 
-// aimAtQueues moves some of the faults that can make a write fail to its rows in the queues of events.
+// aimAtQueues moves the faults of some writes to their rows in the queues of events.
 func (s *subscription) aimAtQueues(rounds []round) {
 	if s == nil {
 		return
 	}
 	for _, w := range writesIn(rounds) {
-		if w.Key != "" && w.mayFail() && !w.retried && s.rng.IntN(2) == 0 {
+		queues := s.Selecting(w.Key) // a write stores its open row in each, and then its event
+		if queues > 0 && w.Key != "" && w.hasFault() && !w.retried && s.rng.IntN(2) == 0 {
 			w.removeFaults()
 			w.faults = []message.Fault{{
-				Server: daemon.ContainerServer, Account: swift.EventsAccount, Index: s.rng.IntN(3), Extent: pick(s.rng, message.Repeats, message.Rest),
-				Effect: pick(s.rng, message.Fail, message.Fail, message.FailAfter, message.Lose), Replicas: pick(s.rng, 2, message.All),
+				Server: daemon.ContainerServer, Account: swift.EventsAccount, Index: pick(s.rng, 0, queues, queues, queues), Extent: pick(s.rng, message.Repeats, message.Rest),
+				Effect: pick(s.rng, message.Fail, message.Fail, message.Fail, message.FailAfter, message.Lose), Replicas: pick(s.rng, 2, message.All, message.All),
 			}}
 		}
 	}
