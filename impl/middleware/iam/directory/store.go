@@ -8,9 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
 	"time"
 
 	"apus/impl/assert"
@@ -268,23 +266,12 @@ func (s Store) putRow(ctx context.Context, object string, at swift.Timestamp, de
 func (s Store) List(ctx context.Context, like Name, marker string, limit int) (records []*Record, next string, err error) {
 	like.Name = ""
 	prefix := like.String()
-	req := s.request(http.MethodGet, "")
-	req.SetQuery(url.Values{"format": {"json"}, "prefix": {prefix}, "marker": {prefix + marker}, "limit": {strconv.Itoa(limit + 1)}})
-	info.RequireMajority(req)
-	resp := s.Proxy.Serve(ctx, req)
-	body, err := resp.ReadAll(maxBody)
-	var listed []struct{ Name string }
-	switch {
-	case resp.Status == http.StatusNotFound, resp.Status == http.StatusNoContent:
-		return nil, "", nil
-	case !resp.OK():
-		return nil, "", rows.Unexpected(req, resp)
-	case err == nil:
-		err = json.Unmarshal(body, &listed)
-	}
+	names := rows.Queue{Proxy: s.Proxy, NewRequest: s.Request, Path: swift.Path{Account: swift.IdentitiesAccount, Container: s.Container}, Majority: true}
+	page, err := names.List(ctx, rows.Range{Prefix: prefix, After: prefix + marker, Limit: limit + 1})
 	if err != nil {
 		return nil, "", err
 	}
+	listed := page.Rows
 	if len(listed) > limit {
 		listed, next = listed[:limit], listed[limit-1].Name[len(prefix):]
 	}

@@ -77,3 +77,15 @@ func TestUpdateResolvesUnknownOutcomes(t *testing.T) {
 		require.Equal(t, tc.want, got.Generation, "%+v", tc)
 	}
 }
+
+func TestListAboveListingLimit(t *testing.T) {
+	proxy := web.HandlerFunc(func(_ context.Context, req *web.Request) *web.Response {
+		if req.Query().Has("limit") {
+			return web.NewResponse(http.StatusPreconditionFailed)
+		}
+		return web.Text(http.StatusOK, "[]", "application/json")
+	})
+	s := Store{Proxy: proxy, Container: "records", Client: web.NewRequest(http.MethodPost, "/")}
+	_, _, err := s.List(t.Context(), Name{Kind: Target}, "", 100)
+	require.NoError(t, err)
+}
