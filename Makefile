@@ -206,7 +206,7 @@ upgrade:
 
 ## docker-test: test a cluster in containers, with fault injection
 docker-test:
-	ci/debian 'make docker-test' busybox-static curl
+	ci/debian 'make docker-test' busybox-static ca-certificates curl
 	cd ci/containers && $(GO) test -count=1 -timeout 15m ./...
 
 ## chart-test: lint and render the Helm chart, and run its pods and the images under Docker, as root
@@ -352,7 +352,7 @@ package: build $(SIM)
 .PHONY: package-arm64
 ARM64 := $(OUT)/package-arm64
 package-arm64: build
-	ci/debian 'make package-arm64' bash busybox-static curl qemu-user-static
+	ci/debian 'make package-arm64' bash busybox-static ca-certificates curl qemu-user-static
 	GOARCH=arm64 $(MAKE) --no-print-directory build BIN=$(ARM64)/bin
 	ARCH=arm64 NATIVE_BIN='$(BIN)' BIN=$(ARM64)/bin OUT=$(ARM64) VERSION='$(RELEASE)' GO='$(GO)' ci/package/build
 	ci/package/aio/rootfs $(ARM64)/bin arm64
