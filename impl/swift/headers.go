@@ -24,6 +24,9 @@ const BackendWritten = "X-Backend-Written"
 // BackendEvent names the event notification of a write whose method does not show it; see package events.
 const BackendEvent = "X-Backend-Event"
 
+// EventToken identifies the request that has stored an object in a bucket with notification rules; see package events.
+const EventToken = "X-Object-Sysmeta-Event-Token"
+
 // BackendHash is the Hasher.Fingerprint of a proxy, in each of its requests. A storage server that has
 // another one responds with 503, and with its own in this header.
 const BackendHash = "X-Backend-Hash"

@@ -21,7 +21,7 @@ const (
 
 // doubt is what an open row holds beside the intended event.
 type doubt struct {
-	// Token is the tokenSysmeta of a PUT.
+	// Token is the tokenSysmeta of a PUT, or of a DELETE that Restores.
 	Token  string `json:"token,omitempty"`
 	Policy int    `json:"policy,omitempty"`
 	// NeedsMarker and Restores describe a DELETE without a version: it creates a delete marker, or it may bring back the previous object.
@@ -70,7 +70,7 @@ func (k *keyReader) find(ctx context.Context, e notification.Event, d *doubt) (f
 	case e.Version != "":
 		found, err = k.findRemoval(ctx, &e, current)
 		return found, found != nil, err
-	case current.exists && d.Restores:
+	case current.exists && d.Restores && current.header.Get(tokenSysmeta) == d.Token:
 		e.Name = notification.Copy
 		describe(&e, current.header, current.size)
 		return &e, false, nil

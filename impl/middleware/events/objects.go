@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	tokenSysmeta  = "X-Object-Sysmeta-Event-Token"
+	tokenSysmeta  = swift.EventToken
 	versionHeader = "X-Object-Version-Id"
 	nullVersion   = "null"
 )

@@ -85,9 +85,9 @@ func (w *write) version() string {
 // restores reports whether the write is a DELETE that may bring back the previous object, as X-Versions-Location does.
 func (w *write) restores() bool { return w.req.Method == http.MethodDelete && w.bucket.HasArchive() }
 
-// prepare marks the object of a PUT. Attempts that share a timestamp must store the same metadata.
+// prepare marks the object that a PUT stores or a DELETE restores. Attempts that share a timestamp must store the same metadata.
 func (w *write) prepare() {
-	if w.req.Method == http.MethodPut {
+	if w.req.Method == http.MethodPut || w.restores() {
 		w.token = cmp.Or(w.req.Header.Get("X-Timestamp"), randomName())
 		w.req.Header.Set(tokenSysmeta, w.token)
 	}

@@ -267,6 +267,9 @@ func (w *write) restore(ctx context.Context, name string) (bool, *web.Response) 
 			old.Header[name] = values
 		}
 	}
+	if token := w.req.Header[swift.EventToken]; token != nil {
+		old.Header[swift.EventToken] = token
+	}
 	w.req.Meta.ForeignLink.Store(true) // the writers of any container can have filled the archive, also through Python Swift
 	put := w.mover.Store(ctx, w.req, w.version, w.path, old, swift.Timestamp{})
 	if conditional && !put.OK() {
