@@ -170,7 +170,7 @@ func (c *connection) configure(m method, args *fields) (result []any, failure *c
 
 func (c *connection) readContent(args *fields) (m message, ok bool) {
 	args.take(2) // reserved
-	m.exchange, m.key = args.shortString(), args.shortString()
+	m.exchange, m.key, m.mandatory = args.shortString(), args.shortString(), args.number(1)&1 != 0
 	f, err := readFrame(c.in)
 	if err != nil || f.kind != headerFrame {
 		return m, false
@@ -205,8 +205,10 @@ func (c *connection) publish(ctx context.Context, channel uint16, m message) *ch
 	}
 	response := basicNack
 	if c.Admit(ctx) {
-		if failure := c.route(m); failure != nil {
+		if routed, failure := c.route(m); failure != nil {
 			return failure
+		} else if !routed && m.mandatory {
+			c.sendContent(channel, m, basicReturn, uint16(312), "NO_ROUTE", m.exchange, m.key)
 		}
 		response = basicAck
 	}
@@ -223,16 +225,18 @@ func (c *connection) deliver(channel uint16, args *fields) *channelError {
 	m, found, failure := c.get(args.shortString())
 	switch {
 	case found:
-		frames := []frame{
-			{methodFrame, channel, encode(nil, basicGet+1, uint64(1), uint8(0), m.exchange, m.key, uint32(0))},
-			{headerFrame, channel, m.header},
-		}
-		for part := range slices.Chunk(m.body, maxFrame-frameOverhead) {
-			frames = append(frames, frame{bodyFrame, channel, part})
-		}
-		c.write(frames...)
+		c.sendContent(channel, m, basicGet+1, uint64(1), uint8(0), m.exchange, m.key, uint32(0))
 	case failure == nil:
 		c.send(channel, basicGetEmpty, "")
 	}
 	return failure
+}
+
+// sendContent sends a method that is followed by a message.
+func (c *connection) sendContent(channel uint16, content message, m method, args ...any) {
+	frames := []frame{{methodFrame, channel, encode(encode(nil, m), args...)}, {headerFrame, channel, content.header}}
+	for part := range slices.Chunk(content.body, maxFrame-frameOverhead) {
+		frames = append(frames, frame{bodyFrame, channel, part})
+	}
+	c.write(frames...)
 }

@@ -40,6 +40,7 @@ const (
 	queueDeclare      method = 50<<16 | 10
 	queueBind         method = 50<<16 | 20
 	basicPublish      method = 60<<16 | 40
+	basicReturn       method = 60<<16 | 50
 	basicGet          method = 60<<16 | 70
 	basicGetEmpty     method = 60<<16 | 72
 	basicAck          method = 60<<16 | 80

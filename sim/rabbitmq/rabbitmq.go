@@ -18,6 +18,8 @@ type Config struct {
 	Username, Password, VirtualHost string
 	// TLS may be nil.
 	TLS *tls.Config
+	// MaxMessageSize limits the bytes of a body, unless it is 0.
+	MaxMessageSize int
 }
 
 // Server stores messages. The methods of service.Server run it and inject faults: the delay
@@ -53,6 +55,7 @@ type queue struct {
 
 type message struct {
 	exchange, key string
+	mandatory     bool
 	header, body  []byte // header is the payload of the content header frame
 }
 
@@ -144,19 +147,25 @@ func (s *Server) bind(name string, b binding) *channelError {
 	return nil
 }
 
-func (s *Server) route(m message) *channelError {
+// route reports whether any queue has got the message.
+func (s *Server) route(m message) (routed bool, failure *channelError) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.mu.exchanges[m.exchange]
-	if e == nil {
-		return notFound("exchange", m.exchange)
+	switch limit := s.cfg.MaxMessageSize; {
+	case limit > 0 && len(m.body) > limit:
+		return false, &channelError{406, fmt.Sprintf("PRECONDITION_FAILED - message size %d is larger than configured max size %d", len(m.body), limit)}
+	case m.exchange == "": // the default exchange
+		e = &exchange{bindings: []binding{{m.key, m.key}}}
+	case e == nil:
+		return false, notFound("exchange", m.exchange)
 	}
 	for _, b := range e.bindings {
-		if q := s.mu.queues[b.queue]; b.key == m.key {
-			q.messages = append(q.messages, m)
+		if q := s.mu.queues[b.queue]; q != nil && b.key == m.key {
+			q.messages, routed = append(q.messages, m), true
 		}
 	}
-	return nil
+	return routed, nil
 }
 
 func (s *Server) get(name string) (m message, found bool, failure *channelError) {

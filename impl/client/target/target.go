@@ -1,14 +1,29 @@
-// Package target sends event notifications to webhooks and message brokers.
+// Package target sends event notifications to webhooks and message brokers. The URL of a target has one of these forms:
+//
+//	http[s]://[user:password@]host[:port][/PATH][?QUERY]
+//	kafka://[user:password@]host[:port][,host[:port]…]/TOPIC[?tls=true][&sasl=plain|scram-sha-256|scram-sha-512][&insecure=true]
+//	amqp[s]://[user:password@]host[:port][/VHOST][?exchange=X][&exchange_type=direct|fanout|topic|headers][&routing_key=K]
+//		[&queue=Q][&durable=false][&auto_delete=true][&mandatory=false][&insecure=true]
+//
+// A webhook acknowledges a message with a 2xx status, Kafka when all in-sync replicas have it, and an AMQP broker with a
+// publisher confirm. insecure=true accepts any certificate. durable and auto_delete describe the exchange; a queue is always durable.
 package target
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/url"
+	"strings"
+	"time"
 
 	"apus/impl/host"
 )
+
+// defaultTimeout limits the wait for a target's acknowledgement.
+const defaultTimeout = 30 * time.Second
 
 // Config describes a target. Its JSON is part of the storage format of package events.
 type Config struct {
@@ -20,22 +35,35 @@ type Config struct {
 	CA string `json:"ca,omitempty"`
 }
 
-// Type returns "webhook", or "" for an unknown scheme.
+// Type returns "webhook", "kafka" or "amqp", or "" for an unknown scheme.
 func (c Config) Type() string {
-	u, err := url.Parse(c.URL)
-	if err != nil {
-		return ""
-	}
-	return map[string]string{"http": "webhook", "https": "webhook"}[u.Scheme]
+	scheme, _, _ := strings.Cut(c.URL, "://")
+	return map[string]string{"http": "webhook", "https": "webhook", "kafka": "kafka", "amqp": "amqp", "amqps": "amqp"}[strings.ToLower(scheme)]
 }
 
-// Address returns the part of the URL that has no secrets.
+// Address returns the part of the URL that has no secrets, or "" if the URL is malformed.
 func (c Config) Address() string {
-	u, err := url.Parse(c.URL)
-	if err != nil {
-		return ""
+	switch c.Type() {
+	case "webhook":
+		if u, err := url.Parse(c.URL); err == nil {
+			return u.Scheme + "://" + u.Host
+		}
+	case "kafka", "amqp":
+		if u, err := parseBrokerURL(c.URL); err == nil {
+			return strings.TrimSuffix(u.scheme+"://"+strings.Join(u.addrs, ",")+"/"+url.PathEscape(u.path), "/")
+		}
 	}
-	return u.Scheme + "://" + u.Host
+	return ""
+}
+
+func (c Config) tls(h *host.Host, insecure bool) (*tls.Config, error) {
+	settings := &tls.Config{MinVersion: tls.VersionTLS12, Time: h.Clock.Now, InsecureSkipVerify: insecure}
+	if c.CA != "" {
+		if settings.RootCAs = x509.NewCertPool(); !settings.RootCAs.AppendCertsFromPEM([]byte(c.CA)) {
+			return nil, errors.New("the CA of a target must be certificates in PEM")
+		}
+	}
+	return settings, nil
 }
 
 // Message is one notification.
@@ -58,11 +86,20 @@ type Sender interface {
 }
 
 // New returns a sender, or an error that says what is wrong with the configuration. It does not use the network.
-func New(h *host.Host, c Config) (Sender, error) {
-	u, err := url.Parse(c.URL)
-	switch {
-	case err != nil, u.Host == "", c.Type() == "":
-		return nil, fmt.Errorf("the URL of a target must begin with http:// or https://, and name a host")
+func New(h *host.Host, c Config) (Sender, error) { return newSender(h, c, defaultTimeout) }
+
+func newSender(h *host.Host, c Config, timeout time.Duration) (Sender, error) {
+	switch c.Type() {
+	case "webhook":
+		return newWebhook(h, c, timeout)
+	case "kafka":
+		return newBroker(h, c, timeout, newKafka)
+	case "amqp":
+		return newBroker(h, c, timeout, newAMQP)
 	}
-	return newWebhook(h, c)
+	return nil, errors.New("the URL of a target must begin with http://, https://, kafka://, amqp:// or amqps://")
+}
+
+func withTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v", timeout))
 }

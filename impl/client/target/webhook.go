@@ -3,8 +3,6 @@ package target
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -12,34 +10,37 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/net/http/httpguts"
 
 	"apus/impl/host"
 	"apus/impl/lib/panics"
 )
 
-const (
-	// lanes is the number of requests that a webhook gets at once.
-	lanes = 8
-	// timeout limits the wait for a target's acknowledgement.
-	timeout = 30 * time.Second
-)
+// lanes is the number of requests that a webhook gets at once.
+const lanes = 8
 
 // webhook posts each message in a request of its own.
 type webhook struct {
 	Config
+	timeout   time.Duration
 	transport *http.Transport
 }
 
-func newWebhook(h *host.Host, c Config) (*webhook, error) {
-	settings := &tls.Config{MinVersion: tls.VersionTLS12, Time: h.Clock.Now}
-	if c.CA != "" {
-		if settings.RootCAs = x509.NewCertPool(); !settings.RootCAs.AppendCertsFromPEM([]byte(c.CA)) {
-			return nil, errors.New("the CA of a target must be certificates in PEM")
-		}
+func newWebhook(h *host.Host, c Config, timeout time.Duration) (Sender, error) {
+	if u, err := url.Parse(c.URL); err != nil || u.Hostname() == "" { // err quotes the URL
+		return nil, errors.New("the URL of a webhook must have the form http[s]://[user:password@]host[:port][/path], with special characters percent-encoded")
+	} else if !httpguts.ValidHeaderFieldValue(c.Token) {
+		return nil, errors.New("the token cannot be sent in a header; remove its line breaks and other control characters")
 	}
-	return &webhook{c, &http.Transport{
+	settings, err := c.tls(h, false)
+	if err != nil {
+		return nil, err
+	}
+	return &webhook{c, timeout, &http.Transport{
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, timeout) // a dial outlives its request
 			defer cancel()
@@ -56,7 +57,7 @@ func (w *webhook) Send(ctx context.Context, messages []Message) []error {
 		lane := crc32.ChecksumIEEE([]byte(m.Key)) % lanes
 		byLane[lane] = append(byLane[lane], i)
 	}
-	errs := make([]error, len(messages))
+	errs := slices.Repeat([]error{errors.New("the event was not sent")}, len(messages)) // remains after a panic
 	var g panics.Group
 	for _, lane := range byLane {
 		g.Go(func() error {
@@ -76,7 +77,7 @@ func (w *webhook) Send(ctx context.Context, messages []Message) []error {
 
 // post follows no redirect, because only an administrator chooses the address.
 func (w *webhook) post(ctx context.Context, body []byte) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v", timeout))
+	ctx, cancel := withTimeout(ctx, w.timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(body))
 	if failed, ok := errors.AsType[*url.Error](err); ok {
@@ -96,7 +97,9 @@ func (w *webhook) post(ctx context.Context, body []byte) error {
 		req.SetBasicAuth(user.Username(), password)
 	}
 	resp, err := w.transport.RoundTrip(req)
-	if err != nil {
+	if err != nil && strings.Contains(err.Error(), "malformed") { // it quotes the response, which may repeat the request
+		return errors.New("the webhook's response is not valid HTTP; check the scheme and the port of its URL")
+	} else if err != nil {
 		return err
 	}
 	defer resp.Body.Close() // only read from
