@@ -138,10 +138,9 @@ type record struct {
 func (r record) event() Event {
 	o := r.S3.Object
 	e := Event{
-		Name: r.EventName, Time: r.EventTime, Bucket: r.S3.Bucket.Name, VersionID: o.VersionID, Sequencer: o.Sequencer,
+		Name: r.EventName, Time: r.EventTime, Bucket: r.S3.Bucket.Name, Key: o.Key, VersionID: o.VersionID, Sequencer: o.Sequencer,
 		Size: o.Size, ETag: o.ETag, ContentType: o.ContentType,
 	}
-	e.Key, _ = url.QueryUnescape(o.Key) // the proxy has encoded it
 	switch e.Name {
 	case "s3:ObjectCreated:PutTagging":
 		e.Name = ObjectTaggingPut

@@ -101,7 +101,9 @@ func (r *Rule) Message(e *Event) []byte {
 	return message{one.Name, e.Bucket + "/" + e.Key, []record{one}}.encode()
 }
 
-// Line returns the line of an event in the response to ListenBucketNotification.
+// Line returns the line of an event in the response to ListenBucketNotification. As at MinIO, its key is not percent-encoded.
 func (r *Rule) Line(e *Event) []byte {
-	return append(message{Records: []record{r.minio(e)}}.encode(), '\n')
+	one := r.minio(e)
+	one.S3.Object.Key = e.Key
+	return append(message{Records: []record{one}}.encode(), '\n')
 }
