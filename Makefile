@@ -178,6 +178,12 @@ diff: build
 e2e:
 	$(GO) test -count=1 ./ci/e2e
 
+## events-test: check that a webhook, Debian's RabbitMQ and a fake Kafka get an event for each acknowledged write, with kill -9 under load
+.PHONY: events-test
+events-test: build
+	ci/debian 'make events-test' rabbitmq-server
+	cd ci/events && APUS='$(CURDIR)/$(BIN)/apus' $(GO) test -count=1 -timeout 20m -v . $(ARGS)
+
 ## reloads: reload a proxy RELOADS (100) times under load; no request may fail
 reloads:
 	APUS_RELOADS=$(RELOADS) $(GO) test -count=1 -timeout 30m -v -run TestReloadsUnderLoad ./ci/e2e

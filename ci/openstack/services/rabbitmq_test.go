@@ -57,15 +57,10 @@ func startRabbitMQ(t *testing.T) *rabbit {
 		writeFile(t, r.dir, name+".key", id.KeyPEM())
 	}
 	writeFile(t, r.dir, ".erlang.cookie", []byte(cookie))
-	conf := writeFile(t, r.dir, "rabbitmq.conf", fmt.Appendf(nil, rabbitConf, r.Broker.Addr, r.tlsAddr, r.dir, r.Broker.Password))
-	serve(t, epmd, "/usr/lib/erlang/bin/epmd", "-address", "127.0.0.1", "-port", epmd)
-	r.Daemon = serve(t, port, "env", "-i", "PATH=/usr/bin:/bin", "LANG=C.UTF-8", "HOME="+r.dir, "ERL_EPMD_PORT="+epmd,
-		"ERL_AFLAGS=-start_epmd false -kernel inet_dist_use_interface {127,0,0,1} +sbwt none +sbwtdcpu none +sbwtdio none",
-		"RUNNING_UNDER_SYSTEMD=true", // the script then replaces itself with the server
-		"RABBITMQ_NODENAME=apus@localhost", "RABBITMQ_DIST_PORT="+distribution, "RABBITMQ_CONFIG_FILE="+conf,
-		"RABBITMQ_CONF_ENV_FILE="+r.dir+"/none", "RABBITMQ_ADVANCED_CONFIG_FILE="+r.dir+"/none.config",
-		"RABBITMQ_ENABLED_PLUGINS_FILE="+r.dir+"/plugins", "RABBITMQ_MNESIA_BASE="+r.dir+"/data", "RABBITMQ_LOG_BASE="+r.dir,
-		"/usr/lib/rabbitmq/bin/rabbitmq-server")
+	writeFile(t, r.dir, "rabbitmq.conf", fmt.Appendf(nil, rabbitConf, r.Broker.Addr, r.tlsAddr, r.dir, r.Broker.Password))
+	mapper, server := peer.RabbitMQ(r.dir, epmd, distribution)
+	serve(t, epmd, mapper...)
+	r.Daemon = serve(t, port, server...)
 	return r
 }
 
