@@ -24,8 +24,8 @@ func (r *request) values(names []string) ([]string, bool) {
 }
 
 // canonical returns the canonical request of version 4. names lists the signed headers in
-// order, and isSpace selects what is collapsed in their values.
-func (r *request) canonical(names, values []string, s *Signature, isSpace func(rune) bool) string {
+// order, and isSpace selects what is collapsed in their values. order sorts the parameters.
+func (r *request) canonical(names, values []string, s *Signature, isSpace func(rune) bool, order func(a, b web.Param) int) string {
 	var b strings.Builder
 	b.Grow(512)
 	write := func(texts ...string) {
@@ -34,7 +34,7 @@ func (r *request) canonical(names, values []string, s *Signature, isSpace func(r
 		}
 	}
 	write(r.Method, "\n", swift.QuotePath(r.Path), "\n")
-	r.writeQuery(&b, s.Presigned)
+	r.writeQuery(&b, s.Presigned, order)
 	b.WriteByte('\n')
 	for i, name := range names {
 		value := values[i]
@@ -55,15 +55,19 @@ func hasOtherSpace(value string) bool {
 	return strings.ContainsFunc(value, func(c rune) bool { return !isBlank(c) && unicode.IsSpace(c) })
 }
 
-// writeQuery writes all parameters except the signature, sorted by name and value.
-func (r *request) writeQuery(b *strings.Builder, presigned bool) {
+func byName(a, b web.Param) int { return strings.Compare(a.Name, b.Name) }
+
+func byNameAndValue(a, b web.Param) int {
+	return cmp.Or(byName(a, b), strings.Compare(a.Value, b.Value))
+}
+
+// writeQuery writes all parameters except the signature.
+func (r *request) writeQuery(b *strings.Builder, presigned bool, order func(a, b web.Param) int) {
 	params := web.ParseQuery(r.RawQuery)
 	for i, p := range params {
 		params[i] = web.Param{Name: swift.Quote(p.Name, ""), Value: swift.Quote(p.Value, "")}
 	}
-	slices.SortFunc(params, func(a, b web.Param) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Value, b.Value))
-	})
+	slices.SortStableFunc(params, order)
 	separator := ""
 	for _, p := range params {
 		if presigned && p.Name == "X-Amz-Signature" {

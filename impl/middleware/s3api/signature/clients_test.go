@@ -144,3 +144,20 @@ func TestUnicodeSpaces(t *testing.T) {
 		}
 	}
 }
+
+// Amazon's SDKs sort the values of a repeated parameter, and minio-go signs them in the order of the request.
+func TestUnsortedEvents(t *testing.T) {
+	client, req := signtest.Example(), filtertest.Request("GET", "/b?prefix=&events=b&events=a")
+	client.Sign(req)
+	s, f := signature.Read(req, "", settings, client.Now)
+	if f != nil {
+		t.Fatal(f)
+	}
+	for query, text := range map[string][]byte{"events=a&events=b": s.Proof().StringToSign, "events=b&events=a": s.Proof().AltStringToSign} {
+		canonical := "GET\n/b\n" + query + "&prefix=\nhost:" + req.Host + "\nx-amz-content-sha256:" + signature.Unsigned +
+			"\nx-amz-date:" + req.Header.Get("X-Amz-Date") + "\n\nhost;x-amz-content-sha256;x-amz-date\n" + signature.Unsigned
+		if !bytes.HasSuffix(text, []byte(signtest.Sum(canonical))) {
+			t.Errorf("%q is not the string to sign for %q", text, canonical)
+		}
+	}
+}

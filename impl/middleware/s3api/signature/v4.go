@@ -143,10 +143,13 @@ func (r *request) finishV4(s *Signature, c credential, signedHeaders, signature 
 	if !ok {
 		return nil, s3err.SignatureDoesNotMatch.New()
 	}
-	s.canonical = r.canonical(names, values, s, unicode.IsSpace)
+	s.canonical = r.canonical(names, values, s, unicode.IsSpace, byNameAndValue)
 	s.begin(s.stringToSignV4(algorithm, hexSum(s.canonical)), signature)
-	if slices.ContainsFunc(values, hasOtherSpace) {
-		s.altText = s.stringToSignV4(algorithm, hexSum(r.canonical(names, values, s, isBlank)))
+	switch {
+	case strings.Count(r.RawQuery, "events=") > 1: // minio-go does not sort the events of ListenBucketNotification
+		s.altText = s.stringToSignV4(algorithm, hexSum(r.canonical(names, values, s, unicode.IsSpace, byName)))
+	case slices.ContainsFunc(values, hasOtherSpace):
+		s.altText = s.stringToSignV4(algorithm, hexSum(r.canonical(names, values, s, isBlank, byNameAndValue)))
 	}
 	return s, nil
 }
