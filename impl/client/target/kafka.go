@@ -131,6 +131,8 @@ func (k *kafkaProducer) explain(ctx context.Context, err error) error {
 	switch connectErr := k.connectErr.Load(); {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return fmt.Errorf("the topic does not exist, and the broker has not created it: %w", err)
+	case connectErr != nil && ctx.Err() != nil: // that may be another broker than the silent one
+		return fmt.Errorf("%w; %w", err, *connectErr)
 	case connectErr != nil && !errors.As(err, new(*kerr.Error)):
 		return *connectErr
 	}
