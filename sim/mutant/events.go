@@ -3,7 +3,7 @@ package mutant
 // eventBugs returns bugs in event notifications, for each of their promises.
 func eventBugs() []Mutant {
 	const dir = "impl/middleware/events/"
-	const write, doubt, sender = dir + "write.go", dir + "doubt.go", dir + "sender.go"
+	const write, doubt, sender, courier = dir + "write.go", dir + "doubt.go", dir + "sender.go", dir + "courier.go"
 	const requests, races, alone = "events=on cases=requests consistency=strong", "events=on cases=races consistency=strong", "events=on deployment=single-node"
 	return []Mutant{
 		foundWith("cases", requests, "event-acknowledged-without-row", "a write is acknowledged although its event could not be queued", "events/lost",
@@ -11,7 +11,7 @@ func eventBugs() []Mutant {
 		foundWith("cases", races, "event-rules-read-once", "a write that is in progress ignores a rule that has been acknowledged", "events/lost",
 			Edit{write, "if info.Strong(w.req, now) {", "if false {"}),
 		foundWith("cases", alone, "event-rejection-removes-row", "an event is removed from the queue although its target has responded with 500", "events/lost",
-			Edit{sender, "\t\tcase err == nil:\n\t\t\tdone", "\t\tcase err == nil || errors.Is(err, target.ErrRejected):\n\t\t\tdone"}),
+			Edit{courier, "\t\tcase err == nil:\n\t\t\tdone", "\t\tcase err == nil || errors.Is(err, target.ErrRejected):\n\t\t\tdone"}),
 		foundWith("cases", "events=on cases=races features=expiry", "event-expiry-unreported", "the object-expirer deletes objects without an event", "events/lost",
 			Edit{"impl/object/expirer/remove.go", "{string(notification.Expire)}", "{map[bool]string{true: \"none\"}[notification.Expire != \"\"]}"}),
 		foundWith("cases", requests, "event-token-ignored", "a failed upload is reported because its key has the object of another", "events/phantom",
@@ -19,16 +19,16 @@ func eventBugs() []Mutant {
 		foundWith("cases", races, "event-for-refused-write", "a write whose condition fails gives an event", "events/phantom",
 			Edit{write, "return resp.OK() || deletesKey", "return resp.OK() || resp.Status == http.StatusPreconditionFailed || deletesKey"}),
 		foundWith("cases", alone, "event-prefix-ignored", "a rule applies to keys outside its prefix", "events/phantom",
-			Edit{"impl/swift/notification/notification.go", "return strings.HasPrefix(key, r.Prefix) && ", "return "}),
+			Edit{"impl/swift/notification/notification.go", "return strings.HasPrefix(key, prefix) && ", "return strings.HasPrefix(key, prefix[:0]) && "}),
 		foundWith("cases", requests, "event-without-open-row", "a write that takes effect and is not acknowledged gives no event", "events/final",
 			Edit{write, "; p.rule != nil {\n\t\t\tp.row", "; p.rule != nil && false {\n\t\t\tp.row"}),
 		foundWith("cases", "events=on cases=races consistency=skewed", "event-sequencer-from-clock", "a sequencer is the time at which the proxy has finished the write", "events/final",
 			Edit{write, "if err != nil { // a filter of an eventual policy", "if err != nil || true { // a filter of an eventual policy"}),
 		foundWith("cases", alone, "event-targets-take-turns", "a target that hangs keeps the proxy from sending to the others", "events/delayed",
-			Edit{sender, "\tfor i, err := range p.to.Send(ctx, messages) {\n", "\tturn := p.Service.queue(\"turn\").added\n\tselect {\n\tcase turn <- struct{}{}:\n" +
-				"\tcase <-ctx.Done():\n\t\treturn nil, ctx.Err()\n\t}\n\tdefer func() { <-turn }()\n\tresults := p.to.Send(ctx, messages)\n" +
+			Edit{courier, "\tfor i, err := range c.to.Send(ctx, messages) {\n", "\tturn := c.Service.queue(\"turn\").added\n\tselect {\n\tcase turn <- struct{}{}:\n" +
+				"\tcase <-ctx.Done():\n\t\treturn nil, nil, ctx.Err()\n\t}\n\tdefer func() { <-turn }()\n\tresults := c.to.Send(ctx, messages)\n" +
 				"\tfor slices.ContainsFunc(results, func(err error) bool { return err != nil }) && host.Sleep(ctx, time.Second) == nil {\n" +
-				"\t\tresults = p.to.Send(ctx, messages)\n\t}\n\tfor i, err := range results {\n"}),
+				"\t\tresults = c.to.Send(ctx, messages)\n\t}\n\tfor i, err := range results {\n"}),
 		foundWith("cases", alone, "event-doubt-never-ends", "the open row of a failed write stays in its queue for good", "events/delayed",
 			Edit{doubt, "if !final && d.Complete < completeLooks {", "if !final {"}),
 		foundWith("cases", alone, "event-connections-kept", "a proxy keeps its connections to a webhook after the queue has become idle", "no leak",

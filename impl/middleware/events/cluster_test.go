@@ -71,11 +71,16 @@ func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var m struct{ Records []received }
 	_ = json.NewDecoder(r.Body).Decode(&m) // the index below fails instead
 	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.status != nil && h.status(m.Records[0]) != http.StatusOK {
-		w.WriteHeader(h.status(m.Records[0]))
-		return
+	respond := h.status
+	h.mu.Unlock()
+	if respond != nil {
+		if status := respond(m.Records[0]); status != http.StatusOK {
+			w.WriteHeader(status)
+			return
+		}
 	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	h.got = append(h.got, m.Records[0])
 }
 

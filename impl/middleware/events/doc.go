@@ -3,8 +3,9 @@
 //
 // # Promises
 //
-//   - A write to a bucket with a matching rule is acknowledged only after its event is on a majority of the primaries of a
-//     queue. The event stays there until its target has acknowledged it. It can arrive more than once, and out of order.
+//   - A write to a bucket with a matching rule is acknowledged only after its event is on a write quorum of the primaries
+//     of a queue, which is a majority of three replicas. The event stays there until its target has acknowledged it. It can
+//     arrive more than once, and out of order.
 //   - An event describes only what has been stored.
 //   - In a strong policy, a rule applies to every write that ends after the rule was acknowledged.
 //   - In a strong policy, a write that takes effect gives an event even if it is not acknowledged, unless another write
@@ -18,7 +19,8 @@
 //     open row, which holds the intention.
 //  2. After the write, the filter replaces the row by a done row, which holds the event. If the write was refused it removes
 //     the row, and if the outcome is unknown it leaves it. It also reads the rules again, for those that were added meanwhile.
-//  3. One proxy holds the lease of the queue (lease.go). It sends the done rows, and then removes them (sender.go).
+//  3. One proxy holds the lease of the queue (lease.go). It sends the done rows, and then removes them. It sets aside those that a
+//     working target does not take, and retries them separately (courier.go).
 //  4. An old open row is a doubt. That proxy reads the key from a majority, and reports the write only if it finds it (doubt.go). It
 //     looks again until several reads have reached all primaries, because a write on a minority can take effect late.
 //
@@ -36,7 +38,8 @@
 // A target is the record "target/<name>" of package directory, with a [Target] in its document. The account ".events" has its
 // queue, the container "target-<name>", and its [Status], the unlisted object "status/<name>".
 //
-// A row is named "<timestamp>/<random>". A doubt moves to "later/<timestamp of the next look>/<random>". The rows of the container
-// "listeners" have the prefix "<proxy>/". The content type of a row is an entry in JSON and base64. It is sealed like IAM's records,
-// unless its writer has no iam filter and thus no secrets. Such an entry has no ETag and no metadata.
+// A row is named "<timestamp>/<random>". A doubt moves to "later/<timestamp of the next look>/<random>", and an event that is
+// set aside to "retry/<timestamp>/<random>". The rows of the container "listeners" have the prefix "<proxy>/". The content type
+// of a row is an entry in JSON and base64. It is sealed like IAM's records, unless its writer has no iam filter and thus no secrets.
+// Such an entry has no ETag and no metadata.
 package events

@@ -106,7 +106,7 @@ func (k *keyReader) findRemoval(ctx context.Context, e *notification.Event, curr
 	if err != nil || v.exists || isMarker(v.header) || v.at.IsZero() && e.Version != nullVersion {
 		return nil, err
 	}
-	e.Sequencer = removalSequencer(current.at, e.Version)
+	e.Sequencer = k.removalSequencer(current.at, e.Version, v.header)
 	return e, nil
 }
 

@@ -107,6 +107,22 @@ func TestSequencersOfVersionsHaveTheOrderOfTheWrites(t *testing.T) {
 	})
 }
 
+func TestSequencersOfRemovalsHaveTheOrderOfTheirCommits(t *testing.T) {
+	inBothPolicies(t, func(w *world) {
+		w.setVersioning("Enabled")
+		w.subscribe(200, rule(hookARN, "<Event>s3:ObjectRemoved:*</Event>"))
+		var ids []string
+		for range 3 {
+			h, _ := w.s3(200, "PUT", "/data/k", "")
+			ids = append(ids, h.Get("X-Amz-Version-Id"))
+		}
+		w.s3(204, "DELETE", "/data/k?versionId="+ids[1], "")
+		w.s3(204, "DELETE", "/data/k?versionId="+ids[0], "")
+		got := w.expect(soon, "ObjectRemoved:Delete k", "ObjectRemoved:Delete k")
+		require.Less(w.t, got[0].S3.Object.Sequencer, got[1].S3.Object.Sequencer)
+	})
+}
+
 func TestWriteThatFailsAfterItsCommitIsReported(t *testing.T) {
 	for _, versioned := range []bool{false, true} {
 		simulate(t, true, func(w *world) {
@@ -205,19 +221,6 @@ func TestDeadTargetKeepsItsBacklogUpToTheLimit(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.s3(200, "PUT", "/data/k", "5")
 		w.expect(time.Minute)
-	})
-}
-
-func TestRejectedEventDelaysNoOther(t *testing.T) {
-	simulate(t, true, func(w *world) {
-		w.subscribe(200, rule(hookARN, allEvents))
-		w.hook.respond(func(r received) int { return map[bool]int{true: 500, false: 200}[r.S3.Object.Key == "bad"] })
-		w.s3(200, "PUT", "/data/bad", "")
-		w.expect(5 * time.Minute)
-		w.s3(200, "PUT", "/data/good", "")
-		w.expect(soon, "ObjectCreated:Put good")
-		w.hook.respond(nil)
-		w.expect(time.Minute, "ObjectCreated:Put bad")
 	})
 }
 

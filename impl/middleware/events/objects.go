@@ -11,6 +11,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/middleware/versionedwrites/archive"
+	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/queue/multipart"
 	"apus/impl/queue/rows"
 	"apus/impl/swift"
@@ -68,9 +69,14 @@ func isMarker(h http.Header) bool {
 	return h.Get(swift.BackendContentType) == archive.DeleteMarker || h.Get("Content-Type") == archive.DeleteMarker
 }
 
-func removalSequencer(key swift.Timestamp, version string) string {
+// removalSequencer returns the sequencer for the deletion of a version. h is from the response to that, or to a later read.
+func (s *Service) removalSequencer(key swift.Timestamp, version string, h http.Header) string {
 	id, _ := swift.ParseTimestamp(version) // zero for the null version
-	return notification.RemovalSequencer(key, id)
+	commit, err := swift.ParseTimestamp(h.Get(versioning.PositionHeader))
+	if err != nil { // an eventual policy
+		commit = swift.TimestampOf(s.host.Clock.Now())
+	}
+	return notification.RemovalSequencer(key, id, commit)
 }
 
 // largeETag returns the ETag that clients see for the manifest of a large object, or "".

@@ -21,6 +21,8 @@ import (
 const (
 	// laterPrefix begins the names of the doubts that wait for their next look. It sorts after the timestamps.
 	laterPrefix = "later/"
+	// retryPrefix begins the names of the events that were set aside. It sorts last.
+	retryPrefix = "retry/"
 	// sealPurpose separates the keys of entries from those of other sealed values.
 	sealPurpose = "event"
 	// maxStatusAge is how long writers use what a status says about the limit.
@@ -65,13 +67,17 @@ func (s *Service) decode(r rows.Row) (e entry, err error) {
 
 // newRow returns a row with a new name, which sorts by a time.
 func (s *Service) newRow(prefix string, at time.Time, e entry) rows.Row {
+	return s.rowOf(prefix, at, s.encode(e))
+}
+
+func (s *Service) rowOf(prefix string, at time.Time, value string) rows.Row {
 	name := prefix + swift.TimestampOf(at).Normal() + "/" + randomName()
-	return rows.Row{Name: name, At: swift.TimestampOf(s.host.Clock.Now()), Value: s.encode(e)}
+	return rows.Row{Name: name, At: swift.TimestampOf(s.host.Clock.Now()), Value: value}
 }
 
 // queuedAt returns the time at which the row of a target was queued, or false for a doubt that has been moved.
 func queuedAt(r rows.Row) (time.Time, bool) {
-	first, _, _ := strings.Cut(r.Name, "/")
+	first, _, _ := strings.Cut(strings.TrimPrefix(r.Name, retryPrefix), "/")
 	t, err := swift.ParseTimestamp(first)
 	return t.Time(), err == nil
 }
@@ -111,10 +117,13 @@ func (s *Service) queue(target string) *queue {
 // store writes rows together with those of concurrent requests.
 func (s *Service) store(ctx context.Context, q *queue, list []rows.Row) error {
 	err := q.batcher.Add(ctx, list, func(ctx context.Context, all [][]rows.Row) error { return q.Store(ctx, slices.Concat(all...)...) })
-	q.added.notify()
+	if q.added.notify(); q.target == "" { // listeners have no promise, so they fail no write
+		s.warn(ctx, "cannot queue an event for listeners", err)
+		return nil
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.target != "" && !q.mu.hasSender { // another proxy has just registered it
+	if !q.mu.hasSender { // another proxy has just registered it
 		s.targetsChanged.notify()
 	}
 	return err

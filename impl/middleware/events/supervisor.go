@@ -11,7 +11,6 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/panics"
 	"apus/impl/queue/rows"
-	"apus/impl/swift"
 )
 
 // The longest and the shortest time between two reads of the targets' records.
@@ -93,14 +92,17 @@ type Report struct {
 // report reads the state of a target. isDue reports whether its queue has a row for the sender.
 func (s *Service) report(ctx context.Context, t Target) (r Report, isDue bool, err error) {
 	r = Report{Name: t.Name, Type: t.Type(), Address: t.Address(), Accounts: t.Accounts, Limit: t.Limit, removed: t.Removed}
-	page, err := s.queue(t.Name).List(ctx, rows.Range{Limit: 1})
-	if err != nil {
-		return r, false, err
-	}
-	if len(page.Rows) > 0 {
+	for _, prefix := range []string{"", retryPrefix} {
+		page, err := s.queue(t.Name).List(ctx, rows.Range{Prefix: prefix, Limit: 1})
+		if err != nil {
+			return r, false, err
+		} else if len(page.Rows) == 0 {
+			break
+		}
 		first := page.Rows[0]
-		r.Backlog, isDue = max(page.Total, 1), first.Name < laterPrefix+swift.TimestampOf(s.host.Clock.Now()).Normal()
-		if at, ok := queuedAt(first); ok {
+		at, isEvent := queuedAt(first)
+		r.Backlog, isDue = max(page.Total, 1), isDue || isEvent || first.Name < s.dueBefore()
+		if isEvent && (r.Oldest.IsZero() || at.Before(r.Oldest)) {
 			r.Oldest = at.UTC()
 		}
 	}

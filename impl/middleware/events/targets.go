@@ -218,9 +218,13 @@ func (s *Service) discard(ctx context.Context, t Target, before string) (Discard
 	if err != nil {
 		return Discarded{}, iamapi.Errorf("ValidationError", "Before %.32q is invalid; omit it, or pass that of the last result.", before)
 	}
-	page, err := q.List(ctx, rows.Range{Before: end.Normal(), Limit: discardPage})
-	if err != nil || len(page.Rows) == 0 {
-		return Discarded{}, err
+	for _, r := range []rows.Range{{Before: end.Normal()}, {Prefix: retryPrefix, Before: retryPrefix + end.Normal()}, {Prefix: laterPrefix}} {
+		r.Limit = discardPage
+		if page, err := q.List(ctx, r); err != nil {
+			return Discarded{}, err
+		} else if len(page.Rows) > 0 {
+			return Discarded{len(page.Rows), end.Normal()}, q.Remove(ctx, now, page.Rows...)
+		}
 	}
-	return Discarded{len(page.Rows), end.Normal()}, q.Remove(ctx, now, page.Rows...)
+	return Discarded{}, nil
 }

@@ -83,7 +83,9 @@ func (w *write) version() string {
 }
 
 // restores reports whether the write is a DELETE that may bring back the previous object, as X-Versions-Location does.
-func (w *write) restores() bool { return w.req.Method == http.MethodDelete && w.bucket.HasArchive() }
+func (w *write) restores() bool {
+	return w.req.Method == http.MethodDelete && w.bucket.HasArchive() && w.bucket.Sysmeta["versions-mode"] != "history"
+}
 
 // prepare marks the object that a PUT stores or a DELETE restores. Attempts that share a timestamp must store the same metadata.
 func (w *write) prepare() {
@@ -216,12 +218,12 @@ func (w *write) result(ctx context.Context, resp *web.Response) (*notification.E
 	e.Sequencer, e.Version = notification.Sequencer(at), cmp.Or(named, resp.Header.Get(versionHeader))
 	switch {
 	case w.req.Method == http.MethodDelete && named != "":
-		e.Sequencer = removalSequencer(at, named)
+		e.Sequencer = w.removalSequencer(at, named, resp.Header)
 	case w.req.Method == http.MethodDelete && isMarker(resp.Header):
 		e.Name = w.name.WithMarker()
 	case w.restores():
 		o, err := w.reader().head(ctx, "")
-		if err == nil && o.exists {
+		if err == nil && o.exists && o.header.Get(tokenSysmeta) == w.token { // otherwise a later write has its own event
 			e.Name, e.Sequencer = notification.Copy, notification.Sequencer(o.at)
 			describe(e, o.header, o.size)
 		}

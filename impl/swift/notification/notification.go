@@ -4,6 +4,7 @@ package notification
 
 import (
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -92,19 +93,20 @@ type Origin struct {
 
 // Sequencer returns the sequencer of the write that has given its key a timestamp. Sequencers have a fixed width, so they
 // compare as strings.
-func Sequencer(at swift.Timestamp) string { return sequencer(at, 0) }
+func Sequencer(at swift.Timestamp) string { return sequencer(at, 0, 0) }
 
 // RemovalSequencer returns the sequencer for the deletion of a version, which need not change the timestamp of its key. It
-// follows the write with the timestamp key, and precedes the next. version is zero for the null version.
-func RemovalSequencer(key, version swift.Timestamp) string {
+// follows the write with the timestamp key, and precedes the next. Deletions between those have the order of their commits.
+// version is zero for the null version.
+func RemovalSequencer(key, version, commit swift.Timestamp) string {
 	if created := version.Link(); created.After(key) { // the key's tombstone has been reclaimed
 		key = created
 	}
-	return sequencer(key, version.Ticks()+1)
+	return sequencer(key, commit.Ticks()+1, uint16(version.Ticks()))
 }
 
-func sequencer(at swift.Timestamp, removal int64) string {
-	return fmt.Sprintf("%014X%016X%014X", at.Ticks(), at.Offset(), removal)
+func sequencer(at swift.Timestamp, removal int64, version uint16) string {
+	return fmt.Sprintf("%014X%016X%014X%04X", at.Ticks(), at.Offset(), removal, version)
 }
 
 // Rule sends some events of a bucket to a target. Its JSON is part of the storage format of package events.
@@ -124,13 +126,27 @@ type Rule struct {
 
 // Selects reports whether the rule applies to an event of a key.
 func (r *Rule) Selects(n Name, key string) bool {
-	return strings.HasPrefix(key, r.Prefix) && strings.HasSuffix(key, r.Suffix) && slices.ContainsFunc(r.Events, n.In)
+	prefix, suffix := r.filter()
+	return strings.HasPrefix(key, prefix) && strings.HasSuffix(key, suffix) && slices.ContainsFunc(r.Events, n.In)
+}
+
+// filter returns the prefix and the suffix of the keys. Amazon's rules have them form-encoded, like the key in a record.
+func (r *Rule) filter() (prefix, suffix string) {
+	decode := func(text string) string {
+		if plain, err := url.QueryUnescape(text); err == nil && strings.HasPrefix(r.ARN, "arn:aws:") {
+			return plain
+		}
+		return text
+	}
+	return decode(r.Prefix), decode(r.Suffix)
 }
 
 // Overlaps reports whether two rules apply to the same event of some key.
 func (r *Rule) Overlaps(o *Rule) bool {
-	prefixes := strings.HasPrefix(r.Prefix, o.Prefix) || strings.HasPrefix(o.Prefix, r.Prefix)
-	suffixes := strings.HasSuffix(r.Suffix, o.Suffix) || strings.HasSuffix(o.Suffix, r.Suffix)
+	prefix, suffix := r.filter()
+	otherPrefix, otherSuffix := o.filter()
+	prefixes := strings.HasPrefix(prefix, otherPrefix) || strings.HasPrefix(otherPrefix, prefix)
+	suffixes := strings.HasSuffix(suffix, otherSuffix) || strings.HasSuffix(otherSuffix, suffix)
 	return prefixes && suffixes && slices.ContainsFunc(Names(), func(n Name) bool {
 		return slices.ContainsFunc(r.Events, n.In) && slices.ContainsFunc(o.Events, n.In)
 	})

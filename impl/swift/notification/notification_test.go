@@ -104,14 +104,26 @@ func TestSequencersCompareAsStrings(t *testing.T) {
 	const now = 180_000_000_000_000
 	ascending := []string{
 		Sequencer(at(15, 0)), Sequencer(at(16, 0)), Sequencer(at(now, 0)),
-		RemovalSequencer(at(now, 0), null), RemovalSequencer(at(now, 0), at(now-9, 0)),
+		RemovalSequencer(at(now, 0), null, null), RemovalSequencer(at(now, 0), at(now-8, 0), at(now+7, 0)),
+		RemovalSequencer(at(now, 0), at(now-9, 0), at(now+8, 0)),
 		Sequencer(at(now, 1)), Sequencer(at(now, 1<<63)), Sequencer(at(now+1, 0)),
-		RemovalSequencer(null, at(now+5, 0)), // the key has no timestamp any more
+		RemovalSequencer(null, at(now+5, 0), at(now+9, 0)), // the key has no timestamp any more
 		Sequencer(at(now+6, 0)), Sequencer(at(999_999_999_999_999, 1<<64-1)),
 	}
 	for i, s := range ascending {
-		require.Regexp(t, `^[0-9A-F]{44}$`, s)
+		require.Regexp(t, `^[0-9A-F]{48}$`, s)
 		require.True(t, i == 0 || ascending[i-1] < s, i)
 	}
-	require.Greater(t, RemovalSequencer(null, at(now, 0)), Sequencer(at(now, 0).Link()), "the removal of a version follows its creation")
+	require.Greater(t, RemovalSequencer(null, at(now, 0), null), Sequencer(at(now, 0).Link()), "the removal of a version follows its creation")
+}
+
+func TestOnlyAmazonsFiltersAreEncoded(t *testing.T) {
+	for _, c := range []struct{ arn, prefix, key, other string }{
+		{"arn:aws:sqs:::q", "year%3D1+a", "year=1 a", "year%3D1+a"},
+		{"arn:aws:sqs:::q", "100%", "100%", "100"},
+		{"arn:minio:sqs::q:webhook", "year%3D1+a", "year%3D1+a", "year=1 a"},
+	} {
+		r := Rule{ARN: c.arn, Prefix: c.prefix, Events: []string{"s3:ObjectCreated:*"}}
+		require.Equal(t, []bool{true, false}, []bool{r.Selects(Put, c.key), r.Selects(Put, c.other)}, c)
+	}
 }

@@ -1,0 +1,234 @@
+package events
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"apus/impl/client/target"
+	"apus/impl/event"
+	"apus/impl/host"
+	"apus/impl/lib/panics"
+	"apus/impl/queue/rows"
+	"apus/impl/swift"
+)
+
+const (
+	// pollInterval is the pause between two passes of the holder, and idleTime how long it makes them after the last row.
+	pollInterval = 200 * time.Millisecond
+	idleTime     = 15 * time.Second
+	// The pause after a failure doubles from firstBackoff to maxBackoff.
+	firstBackoff = 500 * time.Millisecond
+	maxBackoff   = 30 * time.Second
+	// A target that takes no event gets at most retryPageSize of those that were set aside after each pause.
+	pageSize      = 1000
+	retryPageSize = 100
+	// concurrentLooks is the number of doubts that a courier reads at once.
+	concurrentLooks = 8
+)
+
+// courier sends rows to a target. The holder of a lease has two, each with its own connections. The first sends new events, and sets
+// aside those that a working target does not take. The second retries those, so that they delay no others.
+type courier struct {
+	*sender
+	to      target.Sender // nil if the events are discarded
+	retries bool
+	// setAside wakes the second courier.
+	setAside signal
+	// backoff is zero unless the last attempt has failed as a whole.
+	backoff time.Duration
+}
+
+// letter is a done row and its message.
+type letter struct {
+	row rows.Row
+	target.Message
+}
+
+// dueBefore returns the name before which rows are due for the first courier.
+func (s *Service) dueBefore() string {
+	return laterPrefix + swift.TimestampOf(s.host.Clock.Now()).Normal()
+}
+
+// deliver is the first courier. It makes passes until the queue has been idle for idleTime.
+func (c *courier) deliver(ctx context.Context) {
+	for idle := host.StartStopwatch(); idle.Elapsed() < idleTime; {
+		sawRows := false
+		err := c.queue.Drain(ctx, rows.Range{Before: c.dueBefore(), Limit: pageSize}, c.host.Clock.Now, func(page rows.Page) ([]rows.Row, error) {
+			sawRows = true
+			done, refused, err := c.consume(ctx, page)
+			if failed := c.moveAside(ctx, refused); failed != nil {
+				return done, failed
+			} else if len(refused) > 0 { // the second courier reports their errors
+				return append(done, refused...), nil
+			}
+			return done, err
+		})
+		c.note(ctx, c, err)
+		if c.adjustBackoff(err != nil); host.Sleep(ctx, max(pollInterval, c.backoff)) != nil {
+			return
+		} else if sawRows || err != nil || c.hasRetries() {
+			idle = host.StartStopwatch()
+		}
+	}
+}
+
+// moveAside copies rows for the second courier.
+func (c *courier) moveAside(ctx context.Context, list []rows.Row) error {
+	if len(list) == 0 {
+		return nil
+	}
+	defer c.setAside.notify()
+	moved := make([]rows.Row, len(list))
+	for i, r := range list {
+		at, ok := queuedAt(r)
+		if !ok {
+			at = c.host.Clock.Now()
+		}
+		moved[i] = c.rowOf(retryPrefix, at, r.Value)
+	}
+	return c.queue.Store(ctx, moved...)
+}
+
+// retry is the second courier. It goes round the rows that were set aside, until ctx ends.
+func (c *courier) retry(ctx context.Context) {
+	var after string
+	var failure error // of this round
+	for ctx.Err() == nil {
+		page, err := c.queue.List(ctx, rows.Range{Prefix: retryPrefix, After: after, Limit: retryPageSize})
+		var done []rows.Row
+		if after = ""; len(page.Rows) > 0 {
+			done, _, err = c.consume(ctx, page)
+			err = cmp.Or(c.queue.Remove(ctx, c.host.Clock.Now(), done...), err)
+		}
+		if len(page.Rows) == retryPageSize {
+			after = page.Rows[retryPageSize-1].Name
+		}
+		if failure = cmp.Or(err, failure); failure != nil || after == "" {
+			c.note(ctx, c, failure)
+		}
+		// The loop's condition sees the errors of these waits.
+		switch c.adjustBackoff(err != nil && len(done) == 0); {
+		case c.backoff > 0:
+			_ = host.Sleep(ctx, c.backoff)
+		case after == "" && failure != nil:
+			_ = host.Sleep(ctx, firstBackoff)
+		case after == "":
+			_ = c.setAside.await(ctx, checkInterval)
+		}
+		if after == "" {
+			failure = nil
+		}
+	}
+}
+
+func (c *courier) adjustBackoff(failed bool) {
+	if c.backoff = min(max(2*c.backoff, firstBackoff), maxBackoff); !failed {
+		c.backoff = 0
+	}
+}
+
+// consume sends the events of a page, and looks at its old open rows. It returns the rows that are done with, those that the
+// target has refused although it may take others, and one of the errors.
+func (c *courier) consume(ctx context.Context, page rows.Page) (done, refused []rows.Row, err error) {
+	c.mu.Lock()
+	c.mu.backlog = page.Total
+	c.mu.Unlock()
+	if c.to == nil {
+		done, err = c.abandoned(ctx, page)
+		return done, nil, err
+	}
+	var letters []letter
+	var doubts, unreadable []rows.Row
+	var open []entry
+	var decodeErr error
+	for _, r := range page.Rows {
+		at, isNew := queuedAt(r)
+		switch e, err := c.decode(r); {
+		case err != nil:
+			unreadable, decodeErr = append(unreadable, r), err
+		case e.Doubt == nil:
+			letters = append(letters, letter{r, target.Message{Key: e.Bucket + "/" + e.Key, Body: e.Rule.Message(&e.Event)}})
+		case !isNew || c.host.Clock.Now().Sub(at).Abs() >= doubtAge: // the writer's clock may be ahead
+			doubts, open = append(doubts, r), append(open, e)
+		}
+	}
+	done, refused, err = c.send(ctx, letters)
+	failed := c.resolve(ctx, open)
+	if failed == nil {
+		done = append(done, doubts...)
+	}
+	return done, append(refused, unreadable...), cmp.Or(err, decodeErr, failed)
+}
+
+// abandoned returns the rows of a removed target. It reads the target's record after them, since it may have been added again.
+func (c *courier) abandoned(ctx context.Context, page rows.Page) ([]rows.Row, error) {
+	t, err := c.Service.target(ctx, c.target.Name)
+	if err != nil || !t.Removed {
+		c.targetsChanged.notify()
+		return nil, err
+	}
+	return page.Rows, nil
+}
+
+// send is the part of consume for events. A target that has taken one is working, so it has refused the others.
+func (c *courier) send(ctx context.Context, letters []letter) (done, refused []rows.Row, failure error) {
+	if len(letters) == 0 {
+		return nil, nil, nil
+	}
+	c.reorder(letters)
+	messages := make([]target.Message, len(letters))
+	for i, l := range letters {
+		messages[i] = l.Message
+	}
+	var others []rows.Row
+	for i, err := range c.to.Send(ctx, messages) {
+		switch {
+		case err == nil:
+			done = append(done, letters[i].row)
+		case errors.Is(err, target.ErrRejected):
+			refused, failure = append(refused, letters[i].row), err
+		default:
+			others, failure = append(others, letters[i].row), err
+		}
+	}
+	c.metrics.EmitCount(event.Count{Name: "events.delivered", Value: int64(len(done))})
+	if len(done) > 0 {
+		refused = append(refused, others...)
+	}
+	return done, refused, failure
+}
+
+// reorder changes the order after a failure, because a target gets no more messages after one that makes it unavailable. The
+// first courier keeps the order within each key.
+func (c *courier) reorder(letters []letter) {
+	if c.backoff == 0 {
+		return
+	} else if c.retries {
+		rand.Shuffle(len(letters), func(i, j int) { letters[i], letters[j] = letters[j], letters[i] })
+		return
+	}
+	rank := map[string]uint64{}
+	for _, l := range letters {
+		rank[l.Key] = rand.Uint64()
+	}
+	slices.SortStableFunc(letters, func(a, b letter) int { return cmp.Compare(rank[a.Key], rank[b.Key]) })
+}
+
+// resolve stores the rows that take the place of doubts.
+func (c *courier) resolve(ctx context.Context, open []entry) error {
+	next := make([][]rows.Row, len(open))
+	var g panics.Group
+	g.SetLimit(concurrentLooks)
+	for i, e := range open {
+		g.Go(func() (err error) {
+			next[i], err = c.look(ctx, e)
+			return err
+		})
+	}
+	c.warn(ctx, "cannot tell whether a write has taken effect; looking again later", g.Wait(), "target", c.target.Name)
+	return c.queue.Store(ctx, slices.Concat(next...)...)
+}

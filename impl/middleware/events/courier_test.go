@@ -1,0 +1,103 @@
+package events_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/impl/client/iamapi"
+	"apus/impl/middleware/events"
+	"apus/impl/web"
+)
+
+// refuseBad makes the webhook respond with a status, after a delay, to the events of keys that begin with "bad".
+func (w *world) refuseBad(status int, delay time.Duration) {
+	w.hook.respond(func(r received) int {
+		if !strings.HasPrefix(r.S3.Object.Key, "bad") {
+			return http.StatusOK
+		}
+		time.Sleep(delay)
+		return status
+	})
+}
+
+func TestRejectedEventsDelayNoOther(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		const bad = 120 // more than a page of retries
+		w.subscribe(200, rule(hookARN, allEvents))
+		w.refuseBad(500, time.Second)
+		for i := range bad {
+			w.s3(200, "PUT", fmt.Sprint("/data/bad", i), "")
+		}
+		w.expect(2 * time.Minute)
+		for range 20 {
+			w.s3(200, "PUT", "/data/good", "")
+			w.expect(soon, "ObjectCreated:Put good")
+		}
+		r := w.report()
+		require.True(t, r.Failing && r.Backlog == bad && r.LastErrorAt.Sub(r.Oldest) > time.Minute && strings.Contains(r.LastError, "500"), "%+v", r)
+		require.True(t, iamapi.HasCode(w.call(admin, nil, "DeleteTarget", "Target", "hook"), "DeleteConflict"))
+		w.hook.respond(nil)
+		require.Len(t, w.hook.take(time.Minute), bad)
+		r = w.report()
+		require.True(t, !r.Failing && r.Backlog == 0, "%+v", r)
+	})
+}
+
+func TestEventThatMakesItsTargetUnavailableKeepsNoOtherWaiting(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		w.subscribe(200, rule(hookARN, allEvents))
+		w.refuseBad(502, 0)
+		w.s3(200, "PUT", "/data/bad", "")
+		for i := range 80 {
+			w.s3(200, "PUT", fmt.Sprint("/data/k", i), "")
+		}
+		require.Len(t, w.hook.take(5*time.Minute), 80)
+		w.hook.respond(nil)
+		w.expect(time.Minute, "ObjectCreated:Put bad")
+	})
+}
+
+func TestTargetThatIsAddedAgainLosesNothing(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		w.subscribe(200, rule(hookARN, allEvents))
+		require.NoError(t, w.call(admin, nil, "DeleteTarget", "Target", "hook"))
+		time.Sleep(65 * time.Second)
+		require.NoError(t, w.call(admin, nil, "PutTarget", "Target", "hook", "Url", w.hook.url, "Accounts", "test"))
+		for i := range 40 {
+			_, err := w.swift[1].Expect(w.ctx, 201, "PUT", fmt.Sprint("/data/k", i), "", nil) // the other proxy has yet to learn of it
+			require.NoError(t, err)
+			time.Sleep(time.Second)
+		}
+		require.Len(t, w.hook.take(time.Minute), 40)
+	})
+}
+
+func TestDiscardEmptiesTheWholeBacklog(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		w.subscribe(200, rule(hookARN, allEvents))
+		w.refuseBad(500, 0)
+		w.intercept.Store(new(func(req *web.Request) *web.Response {
+			if strings.HasSuffix(req.Path, "/data/doubt") {
+				return web.NewResponse(http.StatusServiceUnavailable)
+			}
+			return nil
+		}))
+		w.s3(200, "PUT", "/data/bad", "")
+		w.s3(503, "PUT", "/data/doubt", "")
+		time.Sleep(10 * time.Minute)
+		require.EqualValues(t, 2, w.report().Backlog)
+		for range 2 {
+			var discarded events.Discarded
+			require.NoError(t, w.call(admin, &discarded, "DiscardEvents", "Target", "hook"))
+			require.Equal(t, 1, discarded.Events)
+		}
+		time.Sleep(time.Minute)
+		r := w.report()
+		require.True(t, !r.Failing && r.Backlog == 0, "%+v", r)
+	})
+}
