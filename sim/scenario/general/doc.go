@@ -34,7 +34,7 @@
 //   - outages, in long runs: nodes, absence (one long outage), blackouts (of all nodes), or space
 //     (full disks).
 //   - health, mistakes, fuzz, s3_acl, encryption, read_only: on or off.
-//   - events, in small cases: on (every bucket gets rules for event notifications) or off. By default one seed in seven has
+//   - events, in small cases: on (every bucket gets rules for event notifications) or off. By default one seed in 20 has
 //     two webhooks, of which one fails, and half of its buckets get rules (subscriptions.go, targets.go).
 //   - subject, in the mode backend: objects, fragments, updates, rows, containers, shards,
 //     misplaced, sync, or synced-shards.

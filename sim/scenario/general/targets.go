@@ -45,10 +45,10 @@ type targets struct {
 	sending       []sending
 }
 
-// readEventsOption decides whether a run of small cases has targets. Proxies poll their queues, so such a run costs more than others.
+// readEventsOption decides whether a run of small cases has targets. Proxies poll their queues, so such a run costs up to three times as much.
 func (r *run) readEventsOption() error {
 	value := "off"
-	if !r.fuzzes && !r.watchesHealth && !r.onlyIAM() && r.world.Stratified("events", 7) == 0 {
+	if !r.fuzzes && !r.watchesHealth && !r.onlyIAM() && r.world.Stratified("events", 20) == 0 {
 		value = "drawn"
 	}
 	err := r.choice(EventsOption, &value, "on", "off")
