@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -56,7 +57,8 @@ func (f *front) countRefusals(next web.Handler) web.Handler {
 
 func addsData(req *web.Request) bool {
 	if req.Method == http.MethodPost {
-		return !req.Query().Has("delete") && !req.Query().Has("bulk-delete")
+		isAdministration := req.Path == "/" && strings.HasPrefix(req.Header.Get("Content-Type"), "application/x-www-form-urlencoded") // IAM's protocol
+		return !isAdministration && !req.Query().Has("delete") && !req.Query().Has("bulk-delete")
 	}
 	return req.Method == http.MethodPut || req.Method == "COPY"
 }

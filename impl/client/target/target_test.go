@@ -84,6 +84,17 @@ func TestWebhookThatEchoes(t *testing.T) {
 	connect(t, Config{URL: "http://" + p.Addr().String() + "/secret"}, defaultTimeout).fails(t.Context(), messages("a", 1), "not valid HTTP")
 }
 
+func TestWebhookThatEchoesInAHeader(t *testing.T) {
+	p := listen(t)
+	go func() {
+		if c, err := p.Accept(); err == nil {
+			_, _ = c.Read(make([]byte, 4096))
+			_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-Length: /secret\r\n\r\n")
+		}
+	}()
+	connect(t, Config{URL: "http://" + p.Addr().String() + "/secret"}, defaultTimeout).fails(t.Context(), messages("a", 1), "not valid HTTP")
+}
+
 func TestKafkaSCRAM(t *testing.T) {
 	for _, mechanism := range []string{"scram-sha-256", "scram-sha-512"} {
 		_, p := startKfake(t, kfake.SeedTopics(1, "t"), kfake.EnableSASL(), kfake.Superuser(strings.ToUpper(mechanism), "apus", password))

@@ -3,6 +3,7 @@ package target
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -11,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -20,8 +22,12 @@ import (
 	"apus/impl/lib/panics"
 )
 
-// lanes is the number of requests that a webhook gets at once.
-const lanes = 8
+const (
+	// lanes is the number of requests that a webhook gets at once.
+	lanes = 8
+	// bodyTimeout limits the wait for the body of a response, which is read only to keep the connection.
+	bodyTimeout = 100 * time.Millisecond
+)
 
 // webhook posts each message in a request of its own.
 type webhook struct {
@@ -31,7 +37,7 @@ type webhook struct {
 }
 
 func newWebhook(h *host.Host, c Config, timeout time.Duration) (Sender, error) {
-	if u, err := url.Parse(c.URL); err != nil || u.Hostname() == "" { // err quotes the URL
+	if u, err := url.Parse(c.URL); err != nil || u.Hostname() == "" || !isPort(u.Port()) { // err quotes the URL
 		return nil, errors.New("the URL of a webhook must have the form http[s]://[user:password@]host[:port][/path], with special characters percent-encoded")
 	} else if !httpguts.ValidHeaderFieldValue(c.Token) {
 		return nil, errors.New("the token cannot be sent in a header; remove its line breaks and other control characters")
@@ -97,14 +103,27 @@ func (w *webhook) post(ctx context.Context, body []byte) error {
 		req.SetBasicAuth(user.Username(), password)
 	}
 	resp, err := w.transport.RoundTrip(req)
-	if err != nil && strings.Contains(err.Error(), "malformed") { // it quotes the response, which may repeat the request
+	if err != nil && mayQuoteResponse(err) {
 		return errors.New("the webhook's response is not valid HTTP; check the scheme and the port of its URL")
 	} else if err != nil {
 		return err
 	}
 	defer resp.Body.Close() // only read from
+	defer time.AfterFunc(bodyTimeout, cancel).Stop()
 	_, _ = io.CopyN(io.Discard, resp.Body, 64<<10)
 	return statusError(resp.StatusCode)
+}
+
+// mayQuoteResponse reports whether an error of net/http may hold a part of the response, which may repeat the request's secrets.
+func mayQuoteResponse(err error) bool {
+	isOfConnection := errors.As(err, new(*net.OpError)) || errors.As(err, new(*tls.CertificateVerificationError))
+	return !isOfConnection && (strings.Contains(err.Error(), "malformed") || strings.Contains(err.Error(), `"`))
+}
+
+// isPort reports whether the digits after a host, if any, are a port.
+func isPort(digits string) bool {
+	_, err := strconv.ParseUint(digits, 10, 16)
+	return digits == "" || err == nil
 }
 
 // statusError tells the statuses that any message would get from those that may concern only this one.

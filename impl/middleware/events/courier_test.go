@@ -11,6 +11,8 @@ import (
 
 	"apus/impl/client/iamapi"
 	"apus/impl/middleware/events"
+	"apus/impl/storage/ballast"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -74,6 +76,24 @@ func TestTargetThatIsAddedAgainLosesNothing(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		require.Len(t, w.hook.take(time.Minute), 40)
+	})
+}
+
+func TestQueueOnFullDevicesIsEmptied(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		w.subscribe(200, rule(hookARN, allEvents))
+		w.hook.respond(func(received) int { return 503 })
+		w.s3(200, "PUT", "/data/k", "")
+		w.intercept.Store(new(func(req *web.Request) *web.Response {
+			if req.Method == "UPDATE" && ballast.DatabasePriorityOf(req.Header, swift.EventsAccount) < ballast.Committed {
+				return web.NewResponse(http.StatusInsufficientStorage)
+			}
+			return nil
+		}))
+		w.s3(503, "PUT", "/data/refused", "")
+		w.hook.respond(nil)
+		w.expect(5*time.Minute, "ObjectCreated:Put k")
+		require.Zero(t, w.report().Backlog)
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -240,6 +241,8 @@ func TestRulesAreValidated(t *testing.T) {
 			{"ARN is invalid", []string{rule(w.hook.url, allEvents)}},
 			{"not supported", []string{rule(hookARN, "<Event>s3:ObjectRestore:*</Event>")}},
 			{"overlap", []string{rule(hookARN, filter("prefix", "a")), rule(hookARN, filter("suffix", "b"))}},
+			{"overlap", []string{rule("arn:minio:sqs:a:hook:webhook", allEvents), rule("arn:minio:sqs:b:hook:webhook", allEvents)}},
+			{"MalformedXML", []string{rule(hookARN, strings.ReplaceAll(filter("prefix", "a"), "Value", "value"))}},
 			{"one rule named prefix", []string{rule(hookARN, filter("infix", "a"))}},
 			{"MalformedXML", []string{rule(hookARN, "")}},
 		} {
@@ -267,9 +270,15 @@ func TestListenerGetsTheWritesOfAllProxiesUntilItsKeyIsRevoked(t *testing.T) {
 		const path = "/data?events=s3%3AObjectCreated%3A%2A&events=s3%3AObjectAccessed%3A%2A&ping=1&prefix=a"
 		_, err := w.swift[0].Expect(w.ctx, 204, "POST", "/data", "", harness.Header{"X-Container-Read": ".r:*,.rlistings"})
 		require.NoError(t, err)
+		require.NoError(t, w.call(owner, nil, "PutUserPolicy", "UserName", "ann", "PolicyName", "p", "PolicyDocument",
+			`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:List*","Resource":"*"}]}`))
 		resp := w.send(ann, 1, "GET", path, "")
 		resp.Body.Close()
-		require.Equal(t, 403, resp.StatusCode, "a public listing gives no right to listen")
+		require.Equal(t, 403, resp.StatusCode, "the right to list gives none to listen")
+		resp = w.send(iamapi.Credentials{AccessKeyID: "test:tester3", SecretAccessKey: "testing3"}, 1, "GET", "/data?notification", "")
+		text, _ := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		require.Contains(t, string(text), "AccessDenied", "nor to read the rules")
 
 		require.NoError(t, w.call(owner, nil, "PutUserPolicy", "UserName", "ann", "PolicyName", "p", "PolicyDocument",
 			`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:ListenBucketNotification","Resource":"arn:aws:s3:::data"}]}`))

@@ -65,7 +65,7 @@ func classify(req *web.Request) (name notification.Name, key swift.Path, ok bool
 		return name, key, false
 	case req.Header[swift.BackendPrechecked] != nil: // the object-expirer finishes another request's write
 		return name, key, false
-	case req.Method == http.MethodPut && req.CopyOf != nil, req.Method == http.MethodPut && req.Query().Has("version-id"):
+	case req.Method == http.MethodPut && req.CopyOf != nil, req.Method == http.MethodPut && req.Query().Get("version-id") != "":
 		name = cmp.Or(name, notification.Copy)
 	case req.Method == http.MethodPut:
 		name = cmp.Or(name, notification.Put)

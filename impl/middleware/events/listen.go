@@ -3,7 +3,6 @@ package events
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -21,8 +20,9 @@ import (
 )
 
 const (
-	// MaxListeners limits the listeners of one proxy.
-	MaxListeners = 1000
+	// MaxListeners limits the listeners of one proxy, and MaxAccountListeners those among them for the buckets of one account.
+	MaxListeners        = 1000
+	MaxAccountListeners = 250
 	// listenerBuffer is the number of events by which a listener may fall behind.
 	listenerBuffer = 4 * pageSize
 	// A proxy subscribes to a bucket for subscriptionLife, which allows for the skew of clocks, and renews that earlier.
@@ -33,7 +33,7 @@ const (
 )
 
 // ErrTooManyListeners is returned by Listen.
-var ErrTooManyListeners = fmt.Errorf("this proxy has %d listeners already", MaxListeners)
+var ErrTooManyListeners = errors.New("this proxy has too many listeners")
 
 // Listener receives the events of a bucket until it is closed.
 type Listener struct {
@@ -84,7 +84,13 @@ func (s *Service) Listen(ctx context.Context, client *web.Request, bucket swift.
 func (all *listeners) add(l *Listener, cache web.Cache) error {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if all.mu.count == MaxListeners {
+	ofAccount := 0
+	for bucket, sub := range all.mu.buckets {
+		if bucket.Account == l.bucket.Account {
+			ofAccount += len(sub.listeners)
+		}
+	}
+	if all.mu.count == MaxListeners || ofAccount == MaxAccountListeners {
 		return ErrTooManyListeners
 	} else if all.mu.buckets == nil {
 		all.mu.buckets = map[swift.Path]*subscription{}

@@ -93,6 +93,7 @@ func describe(e *notification.Event, h http.Header, size int64) {
 	}
 	e.Size, e.ETag, e.Metadata = &size, etagOf(h), map[string]string{}
 	e.ContentType, _, _ = strings.Cut(h.Get("Content-Type"), ";swift_bytes=")
+	e.ContentType = cmp.Or(e.ContentType, "application/octet-stream")
 	for name, values := range h {
 		if name, ok := strings.CutPrefix(name, "X-Object-Meta-"); ok && len(values) > 0 {
 			e.Metadata["X-Amz-Meta-"+strings.NewReplacer("=5F", "_", "=5f", "_").Replace(name)] = values[0] // s3api encodes underscores

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"apus/impl/client/iamapi"
 	"apus/impl/client/target"
@@ -153,6 +154,8 @@ func (s *Service) putTarget(ctx context.Context, name string, params url.Values)
 	for account := range strings.SplitSeq(params.Get("Accounts"), ",") {
 		if account = strings.TrimSpace(account); account == "" {
 			return nil, iamapi.Errorf("ValidationError", "A target needs the accounts whose buckets may use it, separated by commas, or * for all.")
+		} else if strings.ContainsFunc(account, unicode.IsControl) {
+			return nil, iamapi.Errorf("ValidationError", "The account %.64q has a control character; remove it.", account)
 		} else if account != "*" {
 			account = s.iam().SwiftAccount(account)
 		}

@@ -40,7 +40,8 @@ func (h *notificationHandler) listenBucketNotification() (*web.Response, error) 
 	}
 	l, err := c.notifier().Listen(c.ctx, c.client, swift.Path{Account: c.account(), Container: c.bucket}, rule)
 	if errors.Is(err, events.ErrTooManyListeners) {
-		return nil, s3err.SlowDown.WithMessage("This proxy has %d listeners already. Close some, or use a target.", events.MaxListeners)
+		return nil, s3err.SlowDown.WithMessage("A proxy serves at most %d listeners, and %d of one account. Close some, or use a target.",
+			events.MaxListeners, events.MaxAccountListeners)
 	} else if err != nil {
 		c.client.Meta.Log.Warn("cannot subscribe to a bucket", "txn", c.client.Meta.TxnID, "err", err)
 		return nil, s3err.ServiceUnavailable.New()

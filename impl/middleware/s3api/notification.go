@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"apus/impl/middleware/events"
+	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
@@ -53,6 +54,9 @@ type filterElement struct {
 type filterRule struct{ Name, Value string }
 
 func (h *notificationHandler) getBucketNotification() (*web.Response, error) {
+	if err := h.auth.requireBucketAdmin(); err != nil {
+		return nil, err
+	}
 	text, err := h.config.readSetting(events.RulesSysmeta)
 	var rules []notification.Rule
 	if err == nil && text != "" {
@@ -113,9 +117,26 @@ func (h *notificationHandler) putBucketNotification() (*web.Response, error) {
 		if r.Target, r.Region = targets[r.ARN], c.signing.Region; r.Target == "" {
 			return nil, s3err.Argument(r.Kind, r.ARN, "Unable to validate the following destination configurations: this account has no target with that ARN. "+
 				"An administrator registers one with: apus target add")
+		} else if err := checkOverlap(r, rules[:i]); err != nil {
+			return nil, err
 		}
 	}
-	return h.config.writeSetting(events.RulesSysmeta, encodeSetting(rules), http.StatusOK)
+	stored := encodeSetting(rules)
+	if len(stored) > chunks.MaxLength {
+		return nil, s3err.InvalidArgument.WithMessage("The rules take %d bytes to store, and the limit is %d. Use fewer or shorter ones.", len(stored), chunks.MaxLength)
+	}
+	return h.config.writeSetting(events.RulesSysmeta, stored, http.StatusOK)
+}
+
+// checkOverlap refuses a rule that has events in common with another. MinIO allows that for different targets, and Amazon never does.
+func checkOverlap(r *notification.Rule, others []notification.Rule) error {
+	for _, other := range others {
+		if mayOverlap := r.IsMinIO() && other.IsMinIO() && r.Target != other.Target; !mayOverlap && r.Overlaps(&other) {
+			return s3err.InvalidArgument.WithMessage("Configurations overlap. The rules %q and %q have an event type in common, "+
+				"so they need prefixes or suffixes that no key has both of.", other.ID, r.ID)
+		}
+	}
+	return nil
 }
 
 func errNoNotifications() error {
@@ -140,13 +161,8 @@ func parseRules(text []byte) (rules []notification.Rule, err error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, earlier := range rules {
-			// MinIO lets several targets have the same events, and Amazon does not.
-			if mayOverlap := r.IsMinIO() && earlier.IsMinIO() && r.ARN != earlier.ARN; !mayOverlap && r.Overlaps(&earlier) {
-				return nil, s3err.InvalidArgument.WithMessage("Configurations overlap. Two rules for the same event type need prefixes or suffixes that no key has both of.")
-			} else if r.ID == earlier.ID {
-				return nil, s3err.Argument("Id", r.ID, "Each rule needs an ID of its own.")
-			}
+		if slices.ContainsFunc(rules, func(earlier notification.Rule) bool { return earlier.ID == r.ID }) {
+			return nil, s3err.Argument("Id", r.ID, "Each rule needs an ID of its own.")
 		}
 		rules = append(rules, r)
 	}
@@ -183,7 +199,9 @@ func parseFilter(filter *document.Element, r *notification.Rule) error {
 	fields := map[string]*string{"prefix": &r.Prefix, "suffix": &r.Suffix}
 	for _, rule := range key.Children {
 		name := strings.ToLower(rule.TrimmedValue("Name"))
-		if fields[name] == nil {
+		if !rule.Only("Name", "Value") {
+			return s3err.MalformedXML.New()
+		} else if fields[name] == nil {
 			return s3err.Argument("FilterRule.Name", name, "A filter can have one rule named prefix, and one named suffix.")
 		}
 		*fields[name], _ = rule.Value("Value")

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -103,6 +104,9 @@ func (q Queue) Store(ctx context.Context, rows ...Row) error {
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set(swift.BackendStoragePolicyIndex, "0")
 	req.Header.Set(swift.BackendAllowPrivateMethods, "true")
+	if !slices.ContainsFunc(rows, func(r Row) bool { return !r.Deleted }) { // a queue that has filled its device can be emptied
+		swift.UseReserve(req.Header, swift.CommittedReserve)
+	}
 	resp := q.do(ctx, req)
 	if resp.Discard(); !resp.OK() {
 		return Unexpected(req, resp)

@@ -66,7 +66,7 @@ func PriorityOf(h http.Header) Priority {
 // DatabasePriorityOf is PriorityOf for account and container servers, which also store the queues that deletions need.
 func DatabasePriorityOf(h http.Header, account string) Priority {
 	if swift.HoldsQueues(account) {
-		return Freeing
+		return max(Freeing, PriorityOf(h))
 	}
 	return PriorityOf(h)
 }

@@ -127,13 +127,25 @@ type Rule struct {
 // Selects reports whether the rule applies to an event of a key.
 func (r *Rule) Selects(n Name, key string) bool {
 	prefix, suffix := r.filter()
-	return strings.HasPrefix(key, prefix) && strings.HasSuffix(key, suffix) && slices.ContainsFunc(r.Events, n.In)
+	return strings.HasPrefix(key, prefix) && strings.HasSuffix(key, suffix) && slices.ContainsFunc(r.Events, r.name(n).In)
 }
+
+// name returns what the rule calls an event. At MinIO an expiry is a removal, so its rules see one unless they ask for expiries.
+func (r *Rule) name(n Name) Name {
+	kind, isExpiry := strings.CutPrefix(string(n), Expire.group())
+	if !isExpiry || r.isAmazon() || slices.ContainsFunc(r.Events, n.In) {
+		return n
+	}
+	return Name(Delete.group() + kind)
+}
+
+// isAmazon is the opposite of IsMinIO, except for the rule of a listener, which has no ARN.
+func (r *Rule) isAmazon() bool { return strings.HasPrefix(r.ARN, "arn:aws:") }
 
 // filter returns the prefix and the suffix of the keys. Amazon's rules have them form-encoded, like the key in a record.
 func (r *Rule) filter() (prefix, suffix string) {
 	decode := func(text string) string {
-		if plain, err := url.QueryUnescape(text); err == nil && strings.HasPrefix(r.ARN, "arn:aws:") {
+		if plain, err := url.QueryUnescape(text); err == nil && r.isAmazon() {
 			return plain
 		}
 		return text

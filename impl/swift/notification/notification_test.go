@@ -127,3 +127,13 @@ func TestOnlyAmazonsFiltersAreEncoded(t *testing.T) {
 		require.Equal(t, []bool{true, false}, []bool{r.Selects(Put, c.key), r.Selects(Put, c.other)}, c)
 	}
 }
+
+func TestExpiryIsARemovalOnlyAtMinIO(t *testing.T) {
+	r := Rule{ARN: "arn:aws:sqs:::q", Events: []string{"s3:ObjectRemoved:*"}}
+	require.False(t, r.Selects(Expire, "k"))
+	r.ARN = "arn:minio:sqs::q:webhook"
+	require.True(t, r.Selects(Expire, "k"))
+	require.Regexp(t, `"eventName":"s3:ObjectRemoved:DeleteMarkerCreated".*ILM-Expiry`, string(r.Message(&Event{Name: ExpireMarker})))
+	r.Events = append(r.Events, "s3:LifecycleExpiration:*")
+	require.Contains(t, string(r.Message(&Event{Name: Expire})), `"eventName":"s3:LifecycleExpiration:Delete"`)
+}

@@ -67,12 +67,15 @@ func (r *Rule) amazon(e *Event) record {
 // minio returns the record of an event in MinIO's shape.
 func (r *Rule) minio(e *Event) record {
 	out := r.amazon(e)
-	out.EventVersion, out.EventSource, out.Name = "2.0", "minio:s3", namePrefix+out.Name
+	out.EventVersion, out.EventSource, out.Name = "2.0", "minio:s3", namePrefix+string(r.name(e.Name))
 	if e.Name.Tags() {
 		out.Name = namePrefix + map[Name]string{PutTagging: "ObjectCreated:PutTagging", DeleteTagging: "ObjectCreated:DeleteTagging"}[e.Name]
 	}
 	out.RequestParameters["principalId"], out.RequestParameters["region"] = e.Principal, r.Region
 	out.Source = map[string]string{"host": e.Address, "port": "", "userAgent": e.UserAgent}
+	if e.Name.group() == Expire.group() { // MinIO's consumers recognize an expiry by this
+		out.Source["userAgent"] = "Internal: [ILM-Expiry]"
+	}
 	o := &out.S3.Object
 	if o.Key, o.ContentType = url.QueryEscape(e.Key), e.ContentType; e.Name.Creates() {
 		o.Metadata = map[string]string{"content-type": e.ContentType}

@@ -62,8 +62,8 @@ func TestNamesAndVersionsInRecords(t *testing.T) {
 	for name, want := range map[Name]struct{ version, minio string }{
 		Complete:      {"2.1", "s3:ObjectCreated:CompleteMultipartUpload"},
 		Marker:        {"2.1", "s3:ObjectRemoved:DeleteMarkerCreated"},
-		Expire:        {"2.3", "s3:LifecycleExpiration:Delete"},
-		ExpireMarker:  {"2.3", "s3:LifecycleExpiration:DeleteMarkerCreated"},
+		Expire:        {"2.3", "s3:ObjectRemoved:Delete"},
+		ExpireMarker:  {"2.3", "s3:ObjectRemoved:DeleteMarkerCreated"},
 		PutTagging:    {"2.3", "s3:ObjectCreated:PutTagging"},
 		DeleteTagging: {"2.3", "s3:ObjectCreated:DeleteTagging"},
 	} {

@@ -56,12 +56,16 @@ func (r *Rule) String() string {
 // selects reports whether the rule selects all of some events of a key.
 func (r *Rule) selects(key string, names ...notification.Name) bool {
 	for _, name := range names {
-		group, _, _ := strings.Cut(string(name), ":")
-		if !slices.Contains(r.Events, string(name)) && !slices.Contains(r.Events, group+":*") {
+		if !r.names(string(name)) && !(r.MinIO && r.names(strings.Replace(string(name), "LifecycleExpiration", "ObjectRemoved", 1))) {
 			return false
 		}
 	}
 	return strings.HasPrefix(key, r.Prefix) && strings.HasSuffix(key, r.Suffix)
+}
+
+func (r *Rule) names(name string) bool {
+	group, _, _ := strings.Cut(name, ":")
+	return slices.Contains(r.Events, name) || slices.Contains(r.Events, group+":*")
 }
 
 // History holds the rules, writes and events of one bucket. Its methods may be called concurrently.

@@ -136,6 +136,7 @@ func parse(body []byte) (e Event, err error) {
 		Records        []struct {
 			EventSource, EventName string
 			ResponseElements       map[string]string
+			Source                 struct{ UserAgent string }
 			S3                     struct {
 				ConfigurationID string
 				Bucket          struct{ Name string }
@@ -154,6 +155,9 @@ func parse(body []byte) (e Event, err error) {
 	name, isMinIO := strings.CutPrefix(r.EventName, "s3:")
 	if isMinIO {
 		name = strings.NewReplacer("Created:PutTagging", "Tagging:Put", "Created:DeleteTagging", "Tagging:Delete").Replace(name)
+	}
+	if r.Source.UserAgent == "Internal: [ILM-Expiry]" {
+		name = strings.Replace(name, "ObjectRemoved", "LifecycleExpiration", 1)
 	}
 	e = Event{
 		Rule: r.S3.ConfigurationID, Bucket: r.S3.Bucket.Name, Name: notification.Name(name), Version: o.VersionID, ETag: o.ETag,

@@ -15,6 +15,8 @@ const (
 	// Max leaves space for other headers in the 64 KiB that those servers accept
 	// per request. The largest tag set of an object fits.
 	Max = 9
+	// MaxLength is the length of the longest setting.
+	MaxLength = size * Max
 )
 
 // Name returns the name of a setting's i-th header.
@@ -27,8 +29,8 @@ func Name(name string, i int) string {
 
 // Set stores text in headers, for requests that replace all metadata.
 func Set(h http.Header, name, text string) error {
-	if len(text) > size*Max {
-		return s3err.NotImplemented.WithMessage("The value is too long to store: it has %d bytes, and the limit is %d.", len(text), size*Max)
+	if len(text) > MaxLength {
+		return s3err.NotImplemented.WithMessage("The value is too long to store: it has %d bytes, and the limit is %d.", len(text), MaxLength)
 	}
 	for i := range Max {
 		n := min(len(text), size)

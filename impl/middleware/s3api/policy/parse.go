@@ -149,6 +149,7 @@ func (r *parser) actions(n *node, not bool) (patterns, error) {
 			return out, malformed("Policy has invalid action: %s", name)
 		}
 		out.list = append(out.list, p)
+		out.listens = out.listens || !strings.EqualFold(name, "s3:List*") && p.match(listen, nil)
 	}
 	return out, err
 }

@@ -112,6 +112,8 @@ type statement struct {
 type patterns struct {
 	list []pattern
 	not  bool
+	// listens reports that a pattern other than "s3:List*" matches the action listen.
+	listens bool
 }
 
 func (p *patterns) match(text []rune, vars variables) bool {
@@ -134,6 +136,7 @@ func (p *patterns) matchPrefix(prefix []rune, all bool, vars variables) bool {
 // other than with ErrUnknown, Decide returns an error and the decision must not be used.
 func (p *Policy) Decide(r *Request) (Decision, error) {
 	e := &evaluation{Request: r, action: []rune(strings.ToLower(cmp.Or(r.Service, "s3") + ":" + r.Action))}
+	e.isListen = strings.EqualFold(r.Action, listen[len("s3:"):])
 	switch {
 	case r.ARN != "":
 		e.resource = []rune(r.ARN)
@@ -217,6 +220,7 @@ func (p *Policy) MayAllow(principal Principal, actions ...string) bool {
 type evaluation struct {
 	*Request
 	action, resource []rune
+	isListen         bool
 	err              error // the first error
 	expanded         int   // bytes that variables have expanded to
 	steps            *atomic.Int64
@@ -242,8 +246,14 @@ func (e *evaluation) charge(steps int) bool {
 // control some of them, and the time to match grows with their length.
 const maxExpanded = 32 << 10
 
+// listen is an action of MinIO that shows the metadata of objects. A policy that was written for Amazon does not mean it by "s3:List*".
+const listen = "s3:listenbucketnotification"
+
 func (e *evaluation) applies(s *statement) bool {
 	e.statement, e.unknownKey = s, ""
+	if e.isListen && !s.deny && !s.actions.not && !s.actions.listens {
+		return false
+	}
 	return s.actions.match(e.action, e) && e.hasResource(s) && !slices.ContainsFunc(s.conditions, func(c condition) bool { return !e.holds(&c) })
 }
 
