@@ -51,6 +51,9 @@ func (p *buildEnv) describeProxy(port int64) func() string {
 		self := health.Proxy{Rings: map[string]int64{}, Risks: risks, Events: true}
 		for _, r := range notifier.Reports() {
 			t := health.Target{Name: r.Name, Backlog: r.Backlog, Limit: r.Limit, Failing: r.Failing, LastError: r.LastError}
+			if !r.Failing && r.LastError != "" {
+				t.LastError = "since recovered: " + r.LastError
+			}
 			if !r.Oldest.IsZero() {
 				t.Oldest = health.UnixTimeOf(r.Oldest)
 			}

@@ -155,6 +155,7 @@ func (s *session) addTarget(ctx context.Context, args []string) (report, error) 
 	text := fmt.Sprintf("Added the target %s.\n", added.Name)
 	if old != nil {
 		text = fmt.Sprintf("Replaced the settings of the target %s, and kept its backlog of %s.\n", added.Name, countEvents(old.Backlog))
+		text += "Each option that was not given has its default again; the default is no token and no CA.\n"
 	}
 	return report{added, text + row("address", added.Address) + row("accounts", accountNames(added.Accounts)) + row("limit", countEvents(added.Limit)) +
 		row("ARN for Amazon's records", added.AmazonARN) + row("ARN for MinIO's records", added.MinIOARN)}, nil
@@ -173,6 +174,8 @@ func targetTable(now time.Time, all []events.Report) string {
 		backlog, lastError := fmt.Sprintf("%d/%d", r.Backlog, r.Limit), ""
 		if r.Full {
 			backlog += " (full)"
+		} else if r.Backlog > 0 && r.Oldest.IsZero() {
+			backlog += " (failed writes)"
 		}
 		if r.LastError != "" {
 			lastError = age(now, r.LastErrorAt) + map[bool]string{true: " ago: ", false: " ago, since recovered: "}[r.Failing] + r.LastError

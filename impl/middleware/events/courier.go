@@ -40,6 +40,9 @@ type courier struct {
 	setAside signal
 	// backoff is zero unless the last attempt has failed as a whole.
 	backoff time.Duration
+	// probed is the name of the last row that probe has sent, and isWorking whether the target has taken it.
+	probed    string
+	isWorking bool
 }
 
 // letter is a done row and its message.
@@ -64,16 +67,31 @@ func (c *courier) deliver(ctx context.Context) {
 				return done, failed
 			} else if len(refused) > 0 { // the second courier reports their errors
 				return append(done, refused...), nil
+			} else if err != nil && len(page.Rows) == pageSize {
+				return append(done, c.probe(ctx, page.Rows[pageSize-1].Name)...), err
 			}
 			return done, err
 		})
 		c.note(ctx, c, err)
 		if c.adjustBackoff(err != nil); host.Sleep(ctx, max(pollInterval, c.backoff)) != nil {
 			return
-		} else if sawRows || err != nil || c.hasRetries() {
+		} else if sawRows || err != nil || c.hasRetries.Load() {
 			idle = host.StartStopwatch()
 		}
 	}
+}
+
+// probe sends one row from behind a page of which the target has taken nothing, each time from a later page. That tells a target that
+// is down from one that fails for all of those events. It returns the row if that is done with.
+func (c *courier) probe(ctx context.Context, after string) (done []rows.Row) {
+	page, err := c.queue.List(ctx, rows.Range{After: max(after, c.probed), Before: c.dueBefore(), Limit: pageSize})
+	if c.probed = ""; err != nil || len(page.Rows) == 0 {
+		return nil
+	}
+	page.Rows = page.Rows[len(page.Rows)-1:]
+	done, _, _ = c.consume(ctx, page) // the caller has an error to report
+	c.probed, c.isWorking = page.Rows[0].Name, len(done) > 0
+	return done
 }
 
 // moveAside copies rows for the second courier.
@@ -99,10 +117,13 @@ func (c *courier) retry(ctx context.Context) {
 	var failure error // of this round
 	for ctx.Err() == nil {
 		page, err := c.queue.List(ctx, rows.Range{Prefix: retryPrefix, After: after, Limit: retryPageSize})
+		c.hasRetries.Store(len(page.Rows) > 0 || cmp.Or(err, failure) != nil)
 		var done []rows.Row
 		if after = ""; len(page.Rows) > 0 {
 			done, _, err = c.consume(ctx, page)
-			err = cmp.Or(c.queue.Remove(ctx, c.host.Clock.Now(), done...), err)
+			if failed := c.queue.Remove(ctx, c.host.Clock.Now(), done...); failed != nil {
+				done, err = nil, failed
+			}
 		}
 		if len(page.Rows) == retryPageSize {
 			after = page.Rows[retryPageSize-1].Name
@@ -114,7 +135,7 @@ func (c *courier) retry(ctx context.Context) {
 		switch c.adjustBackoff(err != nil && len(done) == 0); {
 		case c.backoff > 0:
 			_ = host.Sleep(ctx, c.backoff)
-		case after == "" && failure != nil:
+		case after == "" && (failure != nil || len(page.Rows) > 0):
 			_ = host.Sleep(ctx, firstBackoff)
 		case after == "":
 			_ = c.setAside.await(ctx, checkInterval)
@@ -196,9 +217,10 @@ func (c *courier) send(ctx context.Context, letters []letter) (done, refused []r
 		}
 	}
 	c.metrics.EmitCount(event.Count{Name: "events.delivered", Value: int64(len(done))})
-	if len(done) > 0 {
+	if len(done) > 0 || c.isWorking {
 		refused = append(refused, others...)
 	}
+	c.isWorking = false
 	return done, refused, failure
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -119,5 +120,38 @@ func TestDiscardEmptiesTheWholeBacklog(t *testing.T) {
 		time.Sleep(time.Minute)
 		r := w.report()
 		require.True(t, !r.Failing && r.Backlog == 0, "%+v", r)
+	})
+}
+
+func TestSlowTargetGetsEachRetriedEventOnce(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		w.subscribe(200, rule(hookARN, allEvents))
+		w.hook.respond(func(received) int { return 503 })
+		for i := range 120 {
+			w.s3(200, "PUT", fmt.Sprint("/data/k", i), "")
+		}
+		var n atomic.Int32
+		w.hook.respond(func(received) int {
+			if n.Add(1) == 1 { // so that the rest of its lane is set aside
+				return 503
+			}
+			time.Sleep(5 * time.Second)
+			return 200
+		})
+		require.Len(t, w.hook.take(10*time.Minute), 120)
+	})
+}
+
+func TestWholePageOfUnwantedEventsKeepsNoOtherWaiting(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		w.subscribe(200, rule(hookARN, allEvents))
+		w.refuseBad(502, 0)
+		for i := range 1000 {
+			w.s3(200, "PUT", fmt.Sprint("/data/bad", i), "")
+		}
+		w.s3(200, "PUT", "/data/good", "")
+		w.expect(2*time.Minute, "ObjectCreated:Put good")
+		w.s3(200, "PUT", "/data/next", "")
+		w.expect(soon, "ObjectCreated:Put next")
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"apus/impl/client/target"
@@ -25,7 +26,9 @@ type sender struct {
 	target Target
 	queue  *queue
 	lease  lease
-	mu     struct {
+	// hasRetries keeps the lease while the second courier has work.
+	hasRetries atomic.Bool
+	mu         struct {
 		sync.Mutex
 		status  Status
 		backlog int64
@@ -58,7 +61,7 @@ func (s *sender) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.publish(r); !isDue && !r.Full && !r.Failing {
+	if s.publish(r); !isDue && !r.Failing && !r.Full && (r.Backlog < r.Limit || s.target.Removed) {
 		s.lease.watching = false
 		return nil
 	}
@@ -158,11 +161,4 @@ func (s *sender) note(ctx context.Context, c *courier, err error) {
 		status.LastError, status.LastErrorAt = text[:min(len(text), maxError)], s.host.Clock.Now().UTC()
 		s.targetsChanged.notify() // an administrator may have corrected it
 	}
-}
-
-// hasRetries reports whether the last attempt of the second courier has left events behind.
-func (s *sender) hasRetries() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.mu.failing[true]
 }

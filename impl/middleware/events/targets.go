@@ -139,7 +139,7 @@ func (s *Service) Run(ctx context.Context, action string, params url.Values, _ s
 	}
 	if r, _, err := s.report(ctx, t); err != nil {
 		return nil, err
-	} else if !r.Oldest.IsZero() {
+	} else if r.Backlog > 0 {
 		return nil, iamapi.Errorf("DeleteConflict", "The target %q has a backlog of %d events. Wait until they are delivered, or discard them.", name, r.Backlog)
 	}
 	return struct{}{}, s.storeTarget(ctx, Target{Name: name, Removed: true})
@@ -221,7 +221,11 @@ func (s *Service) discard(ctx context.Context, t Target, before string) (Discard
 	if err != nil {
 		return Discarded{}, iamapi.Errorf("ValidationError", "Before %.32q is invalid; omit it, or pass that of the last result.", before)
 	}
-	for _, r := range []rows.Range{{Before: end.Normal()}, {Prefix: retryPrefix, Before: retryPrefix + end.Normal()}, {Prefix: laterPrefix}} {
+	ranges := []rows.Range{{Prefix: laterPrefix}, {Before: end.Normal()}, {Prefix: retryPrefix, Before: retryPrefix + end.Normal()}}
+	if before != "" { // the name of a doubt does not show whether it is from before the first call
+		ranges = ranges[1:]
+	}
+	for _, r := range ranges {
 		r.Limit = discardPage
 		if page, err := q.List(ctx, r); err != nil {
 			return Discarded{}, err

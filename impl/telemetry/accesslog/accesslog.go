@@ -12,6 +12,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -31,8 +32,8 @@ const defaultFormat = "{remote_addr} - - [{time.d}/{time.b}/{time.Y}:{time.H}:{t
 	`{trans_time:.4f} "{additional_info}" {pid} {policy_index}`
 
 // Wrap returns a handler that calls next and logs each request of the named server to h.Log,
-// at level info, or debug for replication requests and successful requests for a vote alone. opts is the server's section; invalid
-// options are reported to it.
+// at level info, or debug for replication requests, successful requests for a vote alone, and the polling of the queues of events.
+// opts is the server's section; invalid options are reported to it.
 func Wrap(h *host.Host, opts *config.Section, server string, ev *event.Sink, next web.Handler) web.Handler {
 	on := opts.Bool("log_requests", true)
 	anonymise, ok := logline.Anonymiser(opts.String("log_anonymization_method", "md5"), opts.String("log_anonymization_salt", ""))
@@ -60,7 +61,7 @@ func Wrap(h *host.Host, opts *config.Section, server string, ev *event.Sink, nex
 		}
 		level := slog.LevelInfo
 		if req.Method == "REPLICATE" || req.Method == "SSYNC" || len(req.Header[swift.BackendReplication]) > 0 ||
-			isVote(req) && resp.OK() {
+			isVote(req) && resp.OK() || isPoll(req) && resp.Status < http.StatusInternalServerError {
 			level = slog.LevelDebug
 		}
 		if h.Log.Enabled(ctx, level) {
@@ -72,6 +73,13 @@ func Wrap(h *host.Host, opts *config.Section, server string, ev *event.Sink, nex
 
 func isVote(req *web.Request) bool {
 	return req.Method == caspaxos.MethodVote || req.Header[quorum.OnlyHeader] != nil
+}
+
+// isPoll reports whether a request is one of those with which the proxies keep watching the queues of events.
+func isPoll(req *web.Request) bool {
+	_, rest, _ := strings.Cut(strings.TrimPrefix(req.Path, "/"), "/") // the device
+	_, rest, _ = strings.Cut(rest, "/")                               // the partition
+	return req.Method != "UPDATE" && strings.HasPrefix(rest, swift.EventsAccount+"/")
 }
 
 // record describes a request at the time when its response starts.

@@ -251,10 +251,11 @@ const listen = "s3:listenbucketnotification"
 
 func (e *evaluation) applies(s *statement) bool {
 	e.statement, e.unknownKey = s, ""
-	if e.isListen && !s.deny && !s.actions.not && !s.actions.listens {
-		return false
+	hasAction := s.actions.match(e.action, e)
+	if e.isListen && s.deny == s.actions.not { // the patterns name what the statement leaves allowed
+		hasAction = s.actions.listens != s.actions.not
 	}
-	return s.actions.match(e.action, e) && e.hasResource(s) && !slices.ContainsFunc(s.conditions, func(c condition) bool { return !e.holds(&c) })
+	return hasAction && e.hasResource(s) && !slices.ContainsFunc(s.conditions, func(c condition) bool { return !e.holds(&c) })
 }
 
 func (e *evaluation) hasResource(s *statement) bool {
