@@ -169,7 +169,7 @@ func replay(events []Event) (s state) {
 // differs returns how the result of a replay differs from the entries of a key, or "".
 func (h *History) differs(key string, s state, r *Rule, entries []ref.Entry) string {
 	for _, v := range s.versions {
-		if !slices.ContainsFunc(entries, func(e ref.Entry) bool { return v.hasID(e.ID) }) {
+		if !slices.ContainsFunc(entries, func(e ref.Entry) bool { return v.hasID(e.ID) }) && !h.mayBeOverwritten(v) {
 			return fmt.Sprintf("no event follows %v", v)
 		}
 	}
@@ -195,6 +195,26 @@ func (h *History) differs(key string, s state, r *Rule, entries []ref.Entry) str
 	return ""
 }
 
+// mayBeOverwritten reports whether an event has created a null version that can be gone without an event of its own. A write that was
+// not acknowledged may have overwritten it, and been replaced in turn. While versioning is suspended, a restore in the Swift API overwrites it.
+func (h *History) mayBeOverwritten(v Event) bool {
+	writes := h.writesOf(v.Key)
+	i := slices.IndexFunc(writes, func(w *Write) bool { return w.tag == v.Tag })
+	return h.versioned && i >= 0 && v.hasID(ref.Null) && slices.ContainsFunc(writes, func(w *Write) bool {
+		if w == writes[i] || w.acknowledged() && w.End.Before(writes[i].Start) {
+			return false
+		}
+		return w.Kind == ref.Restore && h.suspended || w.isReplacedDoubt(writes) && (!w.deletes() || w.VersionID == "")
+	})
+}
+
+// isReplacedDoubt reports whether a write was not acknowledged, and another of its key may have followed it.
+func (w *Write) isReplacedDoubt(writes []*Write) bool {
+	return !w.acknowledged() && slices.ContainsFunc(writes, func(o *Write) bool {
+		return o != w && (!o.deletes() || o.VersionID == "") && (!o.acknowledged() || !o.End.Before(w.Start))
+	})
+}
+
 // mayBeUnreported reports whether a version can be that of a write from before the rule, or of one that was not acknowledged and has been replaced.
 func (h *History) mayBeUnreported(r *Rule, writes []*Write, v ref.Entry) bool {
 	return slices.ContainsFunc(writes, func(w *Write) bool {
@@ -202,9 +222,6 @@ func (h *History) mayBeUnreported(r *Rule, writes []*Write, v ref.Entry) bool {
 		if w.deletes() != v.Marker || w.deletes() && w.VersionID != "" || etag != "" && etag != v.ETag && w.Kind == ref.Put {
 			return false
 		}
-		replaced := slices.ContainsFunc(writes, func(o *Write) bool {
-			return o != w && (!o.deletes() || o.VersionID == "") && (!o.acknowledged() || !o.End.Before(w.Start))
-		})
-		return !h.covers(r, w) || !w.acknowledged() && replaced
+		return !h.covers(r, w) || w.isReplacedDoubt(writes)
 	})
 }

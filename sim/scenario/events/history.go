@@ -80,8 +80,8 @@ type History struct {
 	// deletions counts the requests that may have deleted the bucket.
 	deletions int
 	// What any request so far may have enabled.
-	versioned, restores, expires bool
-	segments                     []string // the keys that a manifest has named
+	versioned, suspended, restores, expires bool
+	segments                                []string // the keys that a manifest has named
 }
 
 // Presence says whether the object or version that a request deletes has existed.
@@ -109,6 +109,7 @@ func (h *History) Add(rec *ref.Record, tag string, found Presence) {
 	}
 	if rec.Result.OK() || rec.Result.Indefinite() || !h.Strong {
 		h.versioned = h.versioned || rec.To.Versioning != "" || rec.To.Lock
+		h.suspended = h.suspended || rec.To.Versioning == ref.Suspended
 		h.restores = h.restores || rec.To.Archive == ref.Stack
 		h.expires = h.expires || rec.ExpiresAfter > 0 || rec.Kind == ref.PutSetting && rec.Setting == ref.LifecycleSetting
 	}

@@ -207,7 +207,8 @@
 //     policy gets rules only while the cluster is healthy. Events are not compared with the listing once the bucket may have been
 //     deleted. An event of the object-expirer counts as a phantom only if the bucket has no lifecycle rule and no expiry time, or by
 //     events/final. The size of a static large object's event is not compared. The event of a Swift PUT that gets 202 may lack its ETag, and
-//     that of a repeated completion its size if the object has been replaced.
+//     that of a repeated completion its size if the object has been replaced. A null version may be gone without an event if a Swift restore
+//     has overwritten it while versioning was suspended, or a write that was not acknowledged and has been replaced in turn.
 //   - No run uses rsync, nested manifests, or bucket policies with conditions on tags, locks,
 //     listings or preconditions.
 //   - Wrong clocks in eventually consistent policies, and Keystone during faults of nodes, are left

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -38,7 +39,13 @@ func rowsByName(seen *check.Seen) map[string][]check.Row {
 }
 
 // mayBeReclaimed reports whether a row is old enough to have been replaced by a tombstone that is gone.
-func (r *run) mayBeReclaimed(row check.Row) bool { return r.isOlderThanReclaimAge(row.Timestamp) }
+func (r *run) mayBeReclaimed(row check.Row) bool {
+	const eventTombstoneAge = time.Hour // the reclaim age in the queues of events
+	if row.Account == swift.EventsAccount {
+		return r.endpoint.Now().Sub(row.Timestamp.Time()) > eventTombstoneAge
+	}
+	return r.isOlderThanReclaimAge(row.Timestamp)
+}
 
 // isOlderThanReclaimAge reports whether a tombstone with a timestamp may be gone.
 func (r *run) isOlderThanReclaimAge(at swift.Timestamp) bool {
