@@ -27,6 +27,8 @@ type doubt struct {
 	// NeedsMarker and Restores describe a DELETE without a version: it creates a delete marker, or it may bring back the previous object.
 	NeedsMarker bool `json:"needs_marker,omitempty"`
 	Restores    bool `json:"restores,omitempty"`
+	// Plain describes a DELETE whose tombstone has the time of the request. One that is backdated, like the object-expirer's, is another's.
+	Plain bool `json:"plain,omitempty"`
 
 	// Looks counts the looks so far, and Complete those since the last that has missed a primary.
 	Looks    int `json:"looks,omitempty"`
@@ -113,6 +115,9 @@ func (k *keyReader) findRemoval(ctx context.Context, e *notification.Event, curr
 // findDeletion is find for the deletion of a key that has a tombstone. A delete marker has the ID of that tombstone.
 func (k *keyReader) findDeletion(ctx context.Context, e *notification.Event, d *doubt, tombstone object) (*notification.Event, error) {
 	if tombstone.header[versionHeader] == nil { // the bucket has no versions
+		if d.Plain && isBackdated(tombstone.at) {
+			return nil, nil
+		}
 		return e, nil
 	}
 	switch v, err := k.head(ctx, tombstone.at.VersionID().Internal()); {

@@ -68,6 +68,8 @@ func isMarker(h http.Header) bool {
 	return h.Get(swift.BackendContentType) == archive.DeleteMarker || h.Get("Content-Type") == archive.DeleteMarker
 }
 
+func isBackdated(tombstone swift.Timestamp) bool { return tombstone.DeletedAt() != tombstone }
+
 func removalSequencer(key swift.Timestamp, version string) string {
 	id, _ := swift.ParseTimestamp(version) // zero for the null version
 	return notification.RemovalSequencer(key, id)

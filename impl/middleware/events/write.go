@@ -138,6 +138,10 @@ func (w *write) open(ctx context.Context) error {
 	if w.req.Method == http.MethodDelete && w.bucket.VersionsContainer() != "" && w.req.Header["X-If-Delete-At"] == nil {
 		d.NeedsMarker = w.req.Meta.S3Versioning || config.Truth(w.bucket.Sysmeta["versions-enabled"])
 	}
+	if h := w.req.Header; w.req.Method == http.MethodDelete && h["If-Match"] == nil && h[swift.BackendIfMatch] == nil {
+		at, _ := swift.ParseTimestamp(h.Get("X-Timestamp")) // zero if the proxy app chooses it
+		d.Plain = w.name == notification.Delete && !isBackdated(at)
+	}
 	var b batch
 	for i := range w.parts {
 		if p := &w.parts[i]; p.rule != nil {
