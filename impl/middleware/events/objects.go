@@ -69,6 +69,8 @@ func isMarker(h http.Header) bool {
 	return h.Get(swift.BackendContentType) == archive.DeleteMarker || h.Get("Content-Type") == archive.DeleteMarker
 }
 
+func isBackdated(tombstone swift.Timestamp) bool { return tombstone.DeletedAt() != tombstone }
+
 // removalSequencer returns the sequencer for the deletion of a version. h is from the response to that, or to a later read.
 func (s *Service) removalSequencer(key swift.Timestamp, version string, h http.Header) string {
 	id, _ := swift.ParseTimestamp(version) // zero for the null version
