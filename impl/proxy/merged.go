@@ -134,6 +134,21 @@ func sameListing(responses []fanout.Result) bool {
 	})
 }
 
+// firstListed returns the lowest first name of the listings, or "" unless all list the objects of one storage policy.
+func firstListed(listings []fanout.Result) (first string) {
+	policy := func(a fanout.Result) string { return a.Header.Get(swift.BackendStoragePolicyIndex) }
+	for _, a := range listings {
+		var entries []struct{ Name, Subdir string }
+		if a.Status != http.StatusOK || listsShards(a) || policy(a) != policy(listings[0]) || json.Unmarshal(a.Body, &entries) != nil {
+			return ""
+		} else if len(entries) > 0 {
+			name := entries[0].Name + entries[0].Subdir
+			first = min(cmp.Or(first, name), name)
+		}
+	}
+	return first
+}
+
 // withDatabase returns the responses of nodes that have the database, deleted or not.
 func withDatabase(responses []fanout.Result) []fanout.Result {
 	return slices.DeleteFunc(slices.Clone(responses), func(a fanout.Result) bool { return !headOf(a).Live() && !headOf(a).Deleted() })
@@ -168,7 +183,9 @@ func (m *mergedRead) respond() *web.Response {
 	case m.get.Server == fanout.ServerAccount:
 		m.unconfirmed = merge.ErrUndecided // account servers do not report rows
 	default:
-		entries, err := m.entries(listQuery(m.get.RawQuery, m.swift.Limits.ContainerListingLimit), base)
+		q := listQuery(m.get.RawQuery, m.swift.Limits.ContainerListingLimit)
+		q.First = firstListed(withDatabase(m.responses))
+		entries, err := m.entries(q, base)
 		if err == nil {
 			body, err = json.Marshal(entries)
 		}

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -173,6 +174,33 @@ func TestMajorityListingEqualsMergedDatabase(t *testing.T) {
 		}
 		a.setDown()
 	}
+}
+
+// The replicas of a busy queue always differ, and its history must not slow its consumer.
+func TestMajorityListingSkipsLeadingTombstones(t *testing.T) {
+	a := start(t)
+	rs := a.container(t, "/c")
+	var tombstones []map[string]any
+	for i := range 2000 {
+		tombstones = append(tombstones, map[string]any{
+			"name": fmt.Sprintf("%04d", i), "created_at": stamp(2), "size": 0, "content_type": "", "etag": "", "deleted": 1, "storage_policy_index": 0,
+		})
+	}
+	body, err := json.Marshal(tombstones)
+	require.NoError(t, err)
+	for _, r := range rs[:3] {
+		require.Equal(t, 202, r.send(t, "UPDATE", "", string(body), "X-Timestamp", stamp(1)).status)
+	}
+	rs[0].write(t, "PUT", "/2000", 3)
+	var pages atomic.Int32
+	a.intercept.Store(new(func(_ string, req *web.Request) *web.Response {
+		if req.Header.Get(merge.StateHeader) != "" {
+			pages.Add(1)
+		}
+		return nil
+	}))
+	require.Contains(t, a.do(t, "GET", "/c?limit=10", nil, majority...).body, `"2000"`)
+	require.EqualValues(t, 3, pages.Load(), "one from each replica")
 }
 
 func TestMajorityListingProbesSubdirectories(t *testing.T) {

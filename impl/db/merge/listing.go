@@ -17,6 +17,9 @@ type Query struct {
 	Prefix, Delimiter string
 	Path              *string // nil without the parameter
 	Reverse           bool
+	// First, if not empty, is the lowest name that any replica lists. List then skips the tombstones before it,
+	// which in a queue are all that it has had within reclaim_age.
+	First string
 	// Probe, if not nil, queries the object servers for whether an object exists. It resolves
 	// names on which replicas without tombstones differ; ok is false if it cannot.
 	Probe func(name string) (exists, ok bool)
@@ -62,6 +65,9 @@ func List(q Query, majority, maxPage int, fetch Fetch) ([]Entry, error) {
 	q = q.resolvePath()
 	l := listing{Query: q, entries: []Entry{}}
 	page := Query{Limit: q.Limit, Marker: q.Marker, EndMarker: q.EndMarker, Prefix: q.Prefix, Reverse: q.Reverse}
+	if !q.Reverse {
+		page.Marker = max(page.Marker, markerBefore(q.First))
+	}
 	for len(l.entries) < q.Limit {
 		page.Limit = pageLimit(max(page.Limit, minPage), maxPage)
 		reports, err := fetch(page)
