@@ -266,7 +266,9 @@ func (x *execution) overlaps(match func(*Record) bool) bool {
 }
 
 // deletes reports whether another request deletes this one's key.
-func (x *execution) deletes(o *Record) bool { return o.Kind == Delete && o.Key == x.Key }
+func (x *execution) deletes(o *Record) bool {
+	return (o.Kind == Delete || o.Kind == DeleteSLO) && o.Key == x.Key
+}
 
 // inFlux reports whether the parts of a response may come from different states.
 func (x *execution) inFlux() bool { return x.stale || x.contended() }
