@@ -158,6 +158,9 @@ func (w *partitionSync) loadHashes(ctx context.Context) error {
 		suffixes, err = w.SuffixesToRevert()
 	} else {
 		suffixes, err = w.Device.Suffixes(w.Policy, w.Part)
+		if (int(w.Part)+w.cycle)%surveyEvery == 0 {
+			w.FindOtherLinks(ctx, w.Job, suffixes)
+		}
 		suffixes = repair.MismatchedSuffixes(suffixes, w.hashes)
 	}
 	if err != nil || len(suffixes) == 0 {

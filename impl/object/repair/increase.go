@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"slices"
 
 	"apus/impl/assert"
@@ -63,6 +64,20 @@ func (j *Job) Purge(objects []diskfile.RemoteState, purge func(partition uint32,
 		err = errors.Join(err, purgeLinks())
 	}
 	return purged, err
+}
+
+// sampledSuffixes limits the directories that FindOtherLinks lists.
+const sampledSuffixes = 16
+
+// FindOtherLinks moves the links of another partition power if a sample of the job's suffixes has one. A proxy with an outdated
+// ring leaves the same link on every primary, so no comparison of hashes finds it.
+func (p *Pass) FindOtherLinks(ctx context.Context, j *Job, suffixes []string) {
+	if len(suffixes) > sampledSuffixes {
+		suffixes = slices.Concat(suffixes, suffixes[:sampledSuffixes])[rand.IntN(len(suffixes)):][:sampledSuffixes]
+	}
+	if j.NextPartPower() == 0 && j.Device.HasOtherLinks(j.Policy, j.Part, j.Ring.PartPower(), suffixes) {
+		p.moveOtherLinks(ctx, j)
+	}
 }
 
 // moveOtherLinks moves links that are left from a finished increase to their partitions, such as

@@ -22,6 +22,15 @@ func stages(r *ring.Ring) (prepared, increased, finished *ring.Ring) {
 	return r.WithInfo(next), finished.WithInfo(next), finished
 }
 
+// movingName returns the name of an object whose partition changes with an increase.
+func (c *cluster) movingName() string {
+	for i := 0; ; i++ {
+		if p, _ := c.path(fmt.Sprint(i)); c.sw.Hasher.Hash(p)[0]>>(7-power) != 0 {
+			return p.Object
+		}
+	}
+}
+
 // links returns the partition powers under which the node has an object.
 func (n *node) links(name string) (out string) {
 	p, _ := n.c.path(name)
@@ -115,13 +124,7 @@ func TestRsyncAfterMissedCleanup(t *testing.T) {
 		base := ringOf(3, 0, 1)
 		c := newCluster(t, 3, base)
 		defer c.close()
-		n := c.nodes[0]
-		name := ""
-		for i := 0; name == ""; i++ {
-			if p, _ := c.path(fmt.Sprint(i)); c.sw.Hasher.Hash(p)[0]>>(7-power) != 0 {
-				name = p.Object
-			}
-		}
+		n, name := c.nodes[0], c.movingName()
 		n.do("PUT", name, 1, "body", swift.BackendNextPartPower, fmt.Sprint(power+1))
 		_, _, n.ring = stages(base)
 		n.rsync = c.rsyncTo(n, new([]string))
@@ -131,6 +134,26 @@ func TestRsyncAfterMissedCleanup(t *testing.T) {
 		n.pass("sync_method = rsync")
 		if here, there := n.links(name), c.nodes[1].links(name); here != "new" || there != "new" {
 			t.Errorf("the sender has the object as %q, the receiver as %q", here, there)
+		}
+	})
+}
+
+// The write of a proxy with an outdated ring is in the wrong partition on all primaries, whose hashes therefore agree.
+func TestEqualLinksAreMoved(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		base := ringOf(3, 0, 1)
+		c := newCluster(t, 3, base)
+		defer c.close()
+		name := c.movingName()
+		for _, n := range c.nodes[:2] {
+			n.do("PUT", name, 1, "body")
+			_, _, n.ring = stages(base)
+		}
+		for range 10 {
+			c.nodes[0].pass()
+		}
+		if got := c.nodes[0].links(name); got != "new" {
+			t.Errorf("after ten passes the object is at %q", got)
 		}
 	})
 }

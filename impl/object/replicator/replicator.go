@@ -13,7 +13,7 @@
 // a check of two files' modification times on each side (see diskfile.Device.HashSum). Python
 // Swift servers respond with all hashes. In every tenth pass, staggered by partition, the
 // suffix directories are also listed, to find those that were added or removed without a hash
-// update.
+// update, and some are searched for links of another partition power.
 //
 // # Handoffs
 //

@@ -128,6 +128,7 @@ func (u *update) loadHashes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	u.FindOtherLinks(ctx, u.Job, onDisk)
 	if wrong := repair.MismatchedSuffixes(onDisk, u.hashes); len(wrong) > 0 {
 		return u.hash(ctx, wrong)
 	}

@@ -219,6 +219,7 @@ func (o *Operator) replaceSystem(rng *rand.Rand, m *machine, restores bool) {
 	o.note("%s is restored from a snapshot with version %d", m.name, s.version)
 	o.cluster.ReplaceSystemDisk(m.index, s.disk.Snapshot(disk.KeepAll))
 	obsolete := s.identity != m.identity
+	o.restored = true
 	m.identity, m.excluded = s.identity, true
 	defer func() { m.excluded = false }()
 	if o.boot(m); obsolete { // the operator has to join it again

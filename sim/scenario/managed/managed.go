@@ -71,6 +71,8 @@ type Operator struct {
 	founder *machine
 	// accountsGrownAt is when the account ring of that cluster has got its third replica.
 	accountsGrownAt time.Duration
+	// restored reports that a machine has been restored from a snapshot, and so may have served with an outdated ring.
+	restored bool
 	// givingUp reports that the operator gives up the data of most machines.
 	givingUp bool
 	// agentsDisturbedUntil is the end of the last fault of agents that has begun.

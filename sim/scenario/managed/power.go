@@ -96,14 +96,20 @@ func (o *Operator) checkPowerStep(spec cluster.Ring, before, after *ring.Ring) {
 }
 
 // checkPower checks that the rings of a cluster that has settled have their partition power, and every object its partition.
+// What a proxy with an outdated ring has left in another one must be moved within convergenceBound.
 func (o *Operator) checkPower() {
+	end := o.world.Elapsed() + convergenceBound
 	for _, spec := range o.history.latest().Rings {
 		r := o.history.rings[spec.Name]
 		if o.checks++; r.PartPower() != spec.PartPower || r.Info().NextPartPower != 0 {
 			o.fail("convergence", "the %s ring has the partition powers %d and %d instead of %d", spec.Name, r.PartPower(), r.Info().NextPartPower, spec.PartPower)
 		}
 		for _, d := range r.Devices() {
-			if left := o.misplaced(spec, d, r); len(left) > 0 {
+			left := o.misplaced(spec, d, r)
+			for ; len(left) > 0 && o.restored && o.world.Elapsed() < end; left = o.misplaced(spec, d, r) {
+				o.sleep(pollInterval)
+			}
+			if len(left) > 0 {
 				o.fail("power", "the cluster has settled, and %s:%s has %s in the wrong partition", o.machineAt(d.IP).name, d.Device, left[0])
 			}
 		}
