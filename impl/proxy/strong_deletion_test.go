@@ -130,6 +130,27 @@ func TestBucketDeletionAtEachStepOfUpload(t *testing.T) {
 	})
 }
 
+// An outer filter checks an upload against the bucket, and a sub-request of its own then refreshes the settings.
+func TestUploadThatWasCheckedAgainstEarlierBucket(t *testing.T) {
+	t.Parallel()
+	a, sw := strongScheme.start(t), strongScheme.swiftConf(t)
+	other := a.versioningProxy(t, nil)
+	filter := versioning.New(&middleware.Env{Host: real.New("test", slog.New(slog.DiscardHandler)), Swift: sw})(a.proxy)
+	require.Equal(t, 201, other("PUT", "/c", ""))
+	for _, want := range []int{503, 201} {
+		req := filtertest.Request("PUT", "/v1/AUTH_test/c/o", "Content-Length", "0")
+		info.Begin(req, &info.Common{Policies: sw.Policies})
+		require.True(t, info.Container(t.Context(), a.proxy, req, "AUTH_test", "c").OK())
+		if want == 503 {
+			require.Equal(t, 204, other("DELETE", "/c", ""))
+			require.Equal(t, 201, other("PUT", "/c", ""))
+		}
+		require.Equal(t, 404, other("HEAD", "/c/o", ""))
+		info.Clear(t.Context(), req, swift.Path{Account: "AUTH_test", Container: "c"})
+		require.Equal(t, want, filtertest.Do(filter, req).Status)
+	}
+}
+
 func TestProxyDiesAtEachStepOfBucketDeletion(t *testing.T) {
 	t.Parallel()
 	atEachStep(t, func(a *aio, other versioningProxy, bucket string, step int) bool {

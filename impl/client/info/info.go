@@ -281,6 +281,7 @@ func SetContainer(ctx context.Context, req *web.Request, account, container stri
 	c := containerOf(status, h)
 	if ttl, ok := lifetime(status, h.Get(RecheckContainer)); ok {
 		key := containerKey(account, container)
+		cacheOf(req).supersede(key)
 		cacheOf(req).containers.set(key, c)
 		if !c.Unconfirmed || !confirmedInCache(ctx, req, key) {
 			storeShared(ctx, req, key, encodeContainer(c, h), ttl)
@@ -310,6 +311,7 @@ func Clear(ctx context.Context, req *web.Request, p swift.Path) {
 	k, key := cacheOf(req), accountKey(p.Account)
 	if p.Container != "" {
 		key = containerKey(p.Account, p.Container)
+		k.supersede(key)
 		k.containers.drop(key)
 	} else {
 		k.accounts.drop(key)

@@ -20,6 +20,8 @@ type requestCache struct {
 	// entries. A nil value records a miss.
 	prefetched memo[[]byte]
 	renewed    memo[renewal]
+	// first holds the first info of each existing container whose entry has been replaced or dropped since.
+	first memo[*ContainerInfo]
 }
 
 type renewal struct {
@@ -53,12 +55,29 @@ func Latest(ctx context.Context, next web.Handler, req *web.Request, p swift.Pat
 	return have
 }
 
+// Superseded returns the first info that the request has had of an existing container, or nil unless it has been looked up
+// again. Filters may have checked the request against that.
+func Superseded(req *web.Request, p swift.Path) *ContainerInfo {
+	c, _ := cacheOf(req).first.get(containerKey(p.Account, p.Container))
+	return c
+}
+
+// supersede precedes a change to the entry of a container.
+func (k *requestCache) supersede(key string) {
+	if c, ok := k.containers.get(key); ok && c.OK() {
+		if _, ok := k.first.get(key); !ok {
+			k.first.set(key, c)
+		}
+	}
+}
+
 // Forget makes the request look up accounts and containers again. A request that consists of many writes calls it before
 // each, so that it observes changes of ACLs and versioning as soon as a new request would.
 func Forget(req *web.Request) {
 	k := cacheOf(req)
 	k.accounts.clear()
 	k.containers.clear()
+	k.first.clear()
 	k.namespaces.clear()
 	k.prefetched.clear()
 }

@@ -143,6 +143,8 @@ func (f fence) admit(ctx context.Context, req *web.Request, bucket swift.Path) (
 	switch state := stateOfBucket(begun); {
 	case state == bucketUnknown: // a second lookup could find a strong bucket
 		return nil, web.NewResponse(http.StatusServiceUnavailable)
+	case begun.OK() && isReplaced(req, info.Superseded(req, bucket), begun):
+		return nil, f.bucketWriter(req, bucket).unavailable(errReplaced)
 	case !state.unsettled(), !info.Strong(req, begun), !f.mayWrite(ctx, req):
 		return begun, nil
 	}
@@ -151,6 +153,12 @@ func (f fence) admit(ctx context.Context, req *web.Request, bucket swift.Path) (
 		return nil, w.refusal(ctx, err)
 	}
 	return begun, nil
+}
+
+// isReplaced reports whether a request has been checked against the settings first of a strong bucket that has been deleted
+// since. Those of the next, such as its Object Lock, may differ.
+func isReplaced(req *web.Request, first, now *info.ContainerInfo) bool {
+	return first != nil && info.Strong(req, first) && stateOfBucket(first) != bucketRemnant && now.DeleteTimestamp.After(first.DeleteTimestamp)
 }
 
 // refusal returns the response to a write that has stored nothing.
