@@ -63,7 +63,7 @@ func (c *call) writeIf(holds func(caspaxos.State) bool, t target, headers []http
 	// still supersede it: that may be the deletion of what another attempt of the same write has stored.
 	ordered, stamp, superseded := c.stamped && c.isOrdered(), c.stamp, false
 	holdsInOrder := func(s caspaxos.State) bool {
-		if ordered && s.Time.After(stamp) && holds(s) {
+		if holds(s) && (ordered && s.Time.After(stamp) || c.abortsAfterOrder()) {
 			superseded = true
 			return false
 		}

@@ -151,6 +151,26 @@ func TestUploadThatWasCheckedAgainstEarlierBucket(t *testing.T) {
 	}
 }
 
+// A write without a body that has found the bucket unversioned must not replace the link of a later upload.
+func TestVersioningIsEnabledBeforeFirstPhase(t *testing.T) {
+	t.Parallel()
+	a := strongScheme.start(t)
+	other := a.versioningProxy(t, nil)
+	for i, write := range [][]string{{"DELETE"}, {"DELETE", swift.BackendIfMatch, "*"}, {"PUT"}} {
+		bucket, steps := fmt.Sprint("/c", i), 0
+		require.Equal(t, 201, other("PUT", bucket, ""))
+		late := a.versioningProxy(t, func() bool {
+			if steps++; steps == 3 { // after the lookups of the account and the bucket
+				assert.Equal(t, 204, other("POST", bucket, "", "X-Versions-Enabled", "true"))
+				assert.Equal(t, 201, other("PUT", bucket+"/o", "x"))
+			}
+			return true
+		})
+		assert.Equal(t, 503, late(write[0], bucket+"/o", "", write[1:]...), write)
+		assert.Equal(t, 200, other("GET", bucket+"/o", "", "If-Match", "9dd4e461268c8034f5c8564e155c67a6"), write)
+	}
+}
+
 func TestProxyDiesAtEachStepOfBucketDeletion(t *testing.T) {
 	t.Parallel()
 	atEachStep(t, func(a *aio, other versioningProxy, bucket string, step int) bool {

@@ -86,9 +86,13 @@ func (c *call) order(t target) *web.Response {
 	c.firstPhase, c.voters = c.queryVotes(t, h, swift.Timestamp{})
 	if len(c.firstPhase) == 0 {
 		return c.noQuorum("object")
+	} else if c.abortsAfterOrder() {
+		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	return c.stampAfter(quorum.Newest(c.firstPhase))
 }
+
+func (c *call) abortsAfterOrder() bool { return c.req.AfterOrder != nil && c.req.AfterOrder() != nil }
 
 // maxUnqueriedSize is the size of the largest body that costs less to send in vain than the first phase costs.
 const maxUnqueriedSize = 64 << 10

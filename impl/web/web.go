@@ -85,10 +85,13 @@ type Request struct {
 	// BeforeWrite, if set, is called by the proxy app before each authorized write of an object, and for a PUT not before the
 	// end of its body. An error aborts the write. Sub-requests inherit it.
 	BeforeWrite func(context.Context) error
-	RemoteAddr  string
-	Host        string
-	Proto       string // "HTTP/1.1"
-	TLS         bool   // the connection is encrypted
+	// AfterOrder, if set on a write in a strong policy, is called once the proxy app has read the writes that this one will
+	// follow. An error aborts it. Sub-requests do not inherit it.
+	AfterOrder func() error
+	RemoteAddr string
+	Host       string
+	Proto      string // "HTTP/1.1"
+	TLS        bool   // the connection is encrypted
 	// TLSVersion is that of the connection, such as tls.VersionTLS13. It is 0 if a load balancer has terminated TLS.
 	TLSVersion uint16
 

@@ -35,8 +35,8 @@
 // Writes to an unversioned bucket have no record, so enabling versioning must exclude them by other
 // means. The proxy first sets the sysmeta Versions-Pending, and waits until every lease on the old
 // settings has expired. It then enables versioning and clears the mark. An unversioned write checks
-// the settings before the end of its body and again afterwards, and trusts no lease while the mark
-// is set. If it finds versioning enabled, it gets 503.
+// the settings between its first phase and its commit, and again afterwards. It trusts no lease while
+// the mark is set. If it finds versioning enabled, it gets 503.
 //
 // # Bucket settings
 //

@@ -43,8 +43,9 @@ func (f *filter) announceVersioning(ctx context.Context, req *web.Request, bucke
 	return web.NewResponse(http.StatusServiceUnavailable)
 }
 
-// whileUnversioned serves a write to a strongly consistent bucket that has never been versioned. It checks that again before
-// the end of the body, so that a slow upload stores nothing, and after the write, which any versioned write is then sure to see.
+// whileUnversioned serves a write to a strongly consistent bucket that has never been versioned. It checks that again when
+// the write has been ordered and has only the end of its body to send, if any, so that it follows no versioned write. It also
+// checks after the write, which any versioned write is then sure to see.
 func (f *filter) whileUnversioned(ctx context.Context, client *web.Request, bucket swift.Path, serve func() *web.Response) *web.Response {
 	stillUnversioned := func() error {
 		now := info.Latest(ctx, f.next, client, bucket)
@@ -60,6 +61,9 @@ func (f *filter) whileUnversioned(ctx context.Context, client *web.Request, buck
 	if client.Method == http.MethodPut && body.Length != 0 {
 		client.Body = body
 		defer func() { client.Body = body.Reader }()
+	} else {
+		client.AfterOrder = stillUnversioned
+		defer func() { client.AfterOrder = nil }()
 	}
 	resp := serve()
 	// A DELETE leaves a tombstone even if it gets 404, and a lock that has been placed meanwhile can cause a 403.
