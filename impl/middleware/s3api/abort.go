@@ -49,6 +49,8 @@ func (m *uploadManager) abort(record *multipart.Record) (*multipart.Record, coll
 		switch busy := r.State == multipart.Completing && r.Held(c.clock.Now()); {
 		case err != nil:
 			return nil, err
+		case busy && r.Strong: // only its holder can confirm the completion, and a retry must not get 404 meanwhile
+			return nil, s3err.OperationAborted.New()
 		case refs.Committed, refs.Written && !busy:
 			return r.Completed(refs), nil
 		case busy:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/info"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/policy"
@@ -130,4 +131,24 @@ func TestUploadSurvivesCanceledDeletion(t *testing.T) {
 	w.Set("bucket", swift.BackendDeleteTimestamp, "0000000002.00000", swift.BackendPutTimestamp, "0000000002.00000_0000000000000001")
 	w.collect()
 	w.ok("POST", "/bucket/key?uploadId="+id, list)
+}
+
+func TestAbortLeavesHeldCompletionToItsWriter(t *testing.T) {
+	t.Parallel() // the abort first waits for the writer
+	w := newWorld(t, "", "bucket")
+	w.makeStrong(t)
+	list, id := w.uploadParts("/bucket/key", nil, "part")
+	aborted, begun := false, map[*web.Meta]bool{}
+	w.before = func(r *web.Request) {
+		if !begun[r.Meta] { // as the pipeline would
+			begun[r.Meta] = true
+			info.Begin(r, &info.Common{Policies: w.policies})
+		}
+		if _, written := w.Object("bucket/key"); written && !aborted {
+			aborted = true
+			w.fails("OperationAborted", "DELETE", "/bucket/key?uploadId="+id, "")
+		}
+	}
+	w.ok("POST", "/bucket/key?uploadId="+id, list)
+	require.True(t, aborted)
 }
