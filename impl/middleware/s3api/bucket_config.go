@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 
@@ -92,7 +93,15 @@ func (b *bucketConfig) noteMutableMeta(r *web.Request) error {
 	if !hasMutableMeta(r.Header) {
 		return nil
 	}
-	return b.markMutableMeta()
+	_, wasLocked, err := b.lockRule()
+	if err = cmp.Or(err, b.markMutableMeta()); err != nil || !wasLocked {
+		return err
+	}
+	// The mark refreshes the settings, which may be those of a new bucket. Only a strong policy would notice that by itself.
+	if _, locked, err := b.lockRule(); err != nil || locked {
+		return err
+	}
+	return s3err.ServiceUnavailable.WithReason("bucket_replaced")
 }
 
 func hasMutableMeta(h http.Header) bool {

@@ -218,3 +218,15 @@ func TestObjectLockIsRefusedInDeprecatedPolicy(t *testing.T) {
 	w.policies.Default().Deprecated = false
 	w.ok("PUT", "/bucket?object-lock", enable)
 }
+
+func TestLockIsNotAcknowledgedInReplacedBucket(t *testing.T) {
+	w := newWorld(t, "")
+	w.ok("PUT", "/bucket", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
+	w.Fail = func(r *web.Request) int {
+		if r.Header.Get(mutableMetaSysmeta) != "" {
+			w.Set("bucket", lockSysmeta, "")
+		}
+		return 0
+	}
+	w.fails("ServiceUnavailable", "PUT", "/bucket/o", "x", lockHoldHeader, "ON")
+}
