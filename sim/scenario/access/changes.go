@@ -49,6 +49,7 @@ func compare(e evaluator, after *view) *comparison {
 }
 
 func (c *comparison) compareKey(b *bucket, was, is history) {
+	was = slices.DeleteFunc(slices.Clone(was), func(old *version) bool { return b.versioning() == "Enabled" && yieldsToCopy(old, was, is) })
 	kept := map[*version]*version{} // the earlier state of each version that remains
 	for _, old := range was {
 		if v := successor(old, was, is); v == nil || c.replaces(b, old, v) {
@@ -71,6 +72,15 @@ func (c *comparison) compareKey(b *bucket, was, is history) {
 		c.add(fmt.Sprint("restores ", v), onKey("PutObject", v.bucket, v.key))
 		c.add(fmt.Sprint("restores ", v), c.q.who.accompanying(onVersion("GetObject", kept[v], true)))
 	}
+}
+
+// yieldsToCopy reports whether old is a null version that is gone, and whose archived copy remains. In an eventual policy, a
+// write that fails after archiving leaves both.
+func yieldsToCopy(old *version, was, is history) bool {
+	return old.swiftID == nullID && successor(old, was, is) == nil && slices.ContainsFunc(is, func(v *version) bool {
+		return was.bySwiftID(v.swiftID) != nil && v.content == old.content && maps.Equal(v.tags, old.tags) &&
+			v.retention == old.retention && v.hold == old.hold && !v.deleteMarker && !v.current
+	})
 }
 
 // successor returns the later state of a version, or nil. In the Swift API, a null version gets an ID when it is archived.
