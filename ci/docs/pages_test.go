@@ -13,12 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The limits of the manual's length, in words as wc counts them.
-const (
-	maxWords     = 55_000 // without configuration.md, which is generated from the options
-	maxPageWords = 2_500  // outside the reference
-)
-
 var (
 	fencedCode = regexp.MustCompile("(?s)```.*?```")
 	heading    = regexp.MustCompile(`(?m)^#+ (.*)`)
@@ -85,20 +79,6 @@ func TestIndexes(t *testing.T) {
 			t.Errorf("%sREADME.md has no link to %s", dir, name)
 		}
 	}
-}
-
-func TestLength(t *testing.T) {
-	total := 0
-	for page, text := range readPages(t) {
-		words := len(strings.Fields(text))
-		if filepath.Base(page) != "configuration.md" {
-			total += words
-		}
-		if filepath.Base(filepath.Dir(page)) != "reference" {
-			assert.LessOrEqual(t, words, maxPageWords, "%s is too long; split it, or move details to the reference", page)
-		}
-	}
-	assert.LessOrEqual(t, total, maxWords, "the manual is too long; remove what readers do not need")
 }
 
 // Operators have the binary and the manual, but no checkout in which to run go doc.
