@@ -32,6 +32,10 @@ func TestHealthcheck(t *testing.T) {
 		{"not disabled", "disable_path = /etc/absent", "/healthcheck", 200, "OK"},
 		{"disabled", "disable_path = /etc/present", "/healthcheck", 503, "DISABLED BY FILE"},
 		{"other paths are passed on", "disable_path = /etc/present", "/healthcheck/x", 299, "next"},
+		{"MinIO's readiness", "", "/minio/health/ready", 200, "OK"},
+		{"MinIO's readiness, disabled", "disable_path = /etc/present", "/minio/health/ready", 503, "DISABLED BY FILE"},
+		{"MinIO's liveness, disabled", "disable_path = /etc/present", "/minio/health/live", 200, "OK"},
+		{"a key of a bucket named minio", "", "/minio/health/report", 299, "next"},
 		{"root is passed on", "", "/", 299, "next"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
+	"apus/impl/middleware/healthcheck"
 	"apus/impl/web"
 )
 
@@ -34,7 +35,7 @@ func (f *filter) namesKey(ctx context.Context, req *web.Request) bool {
 	switch {
 	case err != nil || key == "":
 		return false
-	case inHost == "" && (req.ValidVersion(bucket) || isMinIOProbe(req)):
+	case inHost == "" && (req.ValidVersion(bucket) || healthcheck.IsMinIOProbe(req)): // whether or not a bucket is named minio
 		return false
 	case announces(req, "authorization"):
 		return true
@@ -49,13 +50,6 @@ func (f *filter) mayExist(ctx context.Context, req *web.Request, bucket string) 
 	client.RemoteAddr, client.Meta.Log = req.RemoteAddr, req.Meta.Log
 	have := info.Container(ctx, f.next, client, f.anonymousAccount, bucket)
 	return have.OK() || have.Status >= http.StatusInternalServerError
-}
-
-// isMinIOProbe reports whether a request is one of MinIO's health checks, which must not depend on
-// whether a bucket is named minio.
-func isMinIOProbe(req *web.Request) bool {
-	probe, ok := strings.CutPrefix(req.Path, "/minio/health/")
-	return ok && isRead(req.Method) && slices.Contains([]string{"live", "ready", "cluster", "cluster/read"}, probe)
 }
 
 // hasSwiftCredentials reports whether a request, or the one that a preflight announces,
