@@ -211,5 +211,8 @@ func SplitList(v string) []string {
 	return out
 }
 
+// ClusterVersionFile is the file that the agent of a managed cluster keeps in swift_dir.
+const ClusterVersionFile = "cluster-version"
+
 // ClusterAddress is the prometheus_bind_ip that stands for a machine's address in its managed cluster. Elsewhere it counts as not set.
 const ClusterAddress = "cluster"

@@ -32,11 +32,11 @@ const (
 	buildersDir  = StateDir + "/builders"
 	consoleFile  = StateDir + "/console" // the secret of Dir.AskAgent
 	lockFile     = StateDir + "/lock"
-	wantedFile   = StateDir + "/wanted"   // a digest of the configuration files
-	loadedFile   = StateDir + "/loaded"   // the digest with which the servers run
-	serversFile  = StateDir + "/servers"  // locked by the process whose storage servers run
-	releasedFile = StateDir + "/released" // the agent has written its last files
-	versionFile  = "cluster-version"      // of the installed document; outside StateDir, so that it exposes an older copy of that
+	wantedFile   = StateDir + "/wanted"      // a digest of the configuration files
+	loadedFile   = StateDir + "/loaded"      // the digest with which the servers run
+	serversFile  = StateDir + "/servers"     // locked by the process whose storage servers run
+	releasedFile = StateDir + "/released"    // the agent has written its last files
+	versionFile  = config.ClusterVersionFile // of the installed document; outside StateDir, so that it exposes an older copy of that
 	caFile       = TLSDir + "/ca.pem"
 	certFile     = TLSDir + "/node.pem"
 	membersFile  = TLSDir + "/members"

@@ -65,6 +65,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	if len(env.After) > 0 && !slices.Contains(env.After, "slo") { // the manifest would become the object's data
 		s.allowMultipart = false
 	}
+	s.immutableParts = readImmutableParts(env, opts)
 	s.publish(env.Info)
 	policies := env.Swift.Policies
 	f := filter{

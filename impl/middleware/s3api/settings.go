@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"math"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -25,7 +26,6 @@ type settings struct {
 	maxParts          int64 // the highest part number
 	minSegment        int64
 	allowMultipart    bool
-	immutableParts    bool // each UploadPart request writes a new object
 	s3ACL             bool // S3 grants are stored and enforced
 	policiesInSwift   bool // bucket policies are evaluated for all users of the Swift API
 	allowNoOwner      bool
@@ -38,6 +38,26 @@ type settings struct {
 	lifecycleEnabled  bool   // object-expirers apply lifecycle rules
 	recreateOwnBucket bool   // CreateBucket succeeds on the caller's identical bucket
 	anonymousAccount  string // account of unsigned requests; "" leaves them to the Swift API
+
+	// immutableParts reports whether each UploadPart request writes a new object.
+	immutableParts func() bool
+}
+
+// readImmutableParts reads the option immutable_parts. Without it, parts have Swift's names only where
+// a Python proxy, which cannot complete other uploads, may serve the same buckets.
+func readImmutableParts(env *middleware.Env, opts *config.Section) func() bool {
+	if opts.String("immutable_parts", "") != "" {
+		chosen := opts.Bool("immutable_parts", false)
+		return func() bool { return chosen }
+	}
+	if env.Swift.Policies.HasStrong() || env.Swift.NodeTLS.Mode == config.TLSRequire {
+		return func() bool { return true }
+	}
+	agentFile := path.Join(opts.SwiftDir(), config.ClusterVersionFile)
+	return func() bool { // a cluster is adopted while its proxies run
+		_, err := env.Host.FS.Stat(agentFile)
+		return err == nil
+	}
 }
 
 func readSettings(opts *config.Section) *settings {
@@ -58,7 +78,6 @@ func readSettings(opts *config.Section) *settings {
 		maxParts:          positive("max_upload_part_num", 1000),
 		minSegment:        positive("min_segment_size", 5<<20),
 		allowMultipart:    opts.Bool("allow_multipart_uploads", true),
-		immutableParts:    opts.Bool("immutable_parts", false),
 		s3ACL:             opts.Bool("s3_acl", false),
 		policiesInSwift:   opts.Bool("policies_in_swift_api", false),
 		allowNoOwner:      opts.Bool("allow_no_owner", false),

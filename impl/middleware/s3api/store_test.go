@@ -12,6 +12,7 @@ import (
 	"apus/impl/client/metaupdate"
 	"apus/impl/config"
 	"apus/impl/host"
+	"apus/impl/host/memory"
 	"apus/impl/middleware"
 	"apus/impl/middleware/copy"
 	"apus/impl/middleware/filtertest"
@@ -85,7 +86,7 @@ func (w *world) start(conf string, authFilter middleware.Constructor, inner ...n
 	t, clock := w.t, w.clock
 	t.Helper()
 	env := &middleware.Env{
-		Host: &host.Host{Clock: clock}, Swift: &config.Swift{Limits: swift.DefaultLimits(), Policies: policy.Default()},
+		Host: &host.Host{Clock: clock, FS: memory.New(1<<20, clock)}, Swift: &config.Swift{Limits: swift.DefaultLimits(), Policies: policy.Default()},
 		Info: middleware.NewCapabilities(),
 	}
 	w.policies = env.Swift.Policies

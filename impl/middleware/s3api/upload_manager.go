@@ -58,7 +58,7 @@ func (m *uploadManager) partContainers() []string {
 // namesPartsImmutably reports whether the option or the bucket's object lock requires
 // immutable part names.
 func (m *uploadManager) namesPartsImmutably() bool {
-	return m.call.immutableParts || m.partsSuffix != ""
+	return m.call.immutableParts() || m.partsSuffix != ""
 }
 
 // ensureSegmentsContainer creates the parts container in the bucket's storage policy, or updates its copy
