@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/config/defaults"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/swift/daemons"
 )
@@ -25,7 +26,7 @@ const (
 func NewSpec(partPower, replicas int, adminKey string, now time.Time) (Spec, error) {
 	ca, err := NewAuthority(now)
 	s := Spec{CA: ca, MinNodes: replicas, WeightPerGiB: 1, StepInterval: DefaultStepInterval, RepairAfter: DefaultRepairAfter, Files: map[string]string{
-		SwiftConf: fmt.Sprintf(swiftConf, rand.Text()), proxyConf: defaultProxy(adminKey),
+		SwiftConf: defaultSwiftConf(), proxyConf: defaultProxy(adminKey),
 		"internal-client.conf": internalPipeline("symlink"), reconcilerConf: defaultReconciler(),
 	}}
 	for _, server := range []string{"account", "container", "object"} {
@@ -51,38 +52,16 @@ name = replicated
 default = yes
 `
 
-// options holds what differs from Swift's defaults, by section.
-const options = `[app:proxy-server]
-account_autocreate = true
-[filter:cache]
-memcache_backend = local
-[filter:s3api]
-immutable_parts = true
-max_upload_part_num = 10000
-lifecycle = true
-policies_in_swift_api = true
-[filter:slo]
-max_manifest_segments = 10000
-max_manifest_size = 16777216
-[filter:versioned_writes]
-allow_object_versioning = true
-[account-auditor]
-interval = 300
-[container-auditor]
-interval = 300
-[object-updater]
-interval = 30
-[object-expirer]
-dequeue_from_legacy = true
-s3_lifecycle_interval = 3600
-`
+func defaultSwiftConf() string {
+	return parseINI(fmt.Sprintf(swiftConf, rand.Text()) + "\n" + section(defaults.ConstraintsSection)).String()
+}
 
-// section returns a section with its default options after the given lines.
+// section returns a section with the options of a new store after the given lines.
 func section(name string, lines ...string) string {
-	all := parseINI(options)
-	if start, end := all.section(name); start >= 0 {
-		lines = append(lines, all[start+1:end]...)
+	if name == "filter:cache" { // a managed cluster runs no memcached
+		lines = append(lines, "memcache_backend = local")
 	}
+	lines = append(lines, defaults.For(AdminAccount).In(name).Lines()...)
 	return strings.Join(append([]string{"[" + name + "]"}, lines...), "\n") + "\n\n"
 }
 
@@ -91,22 +70,18 @@ func pipeline(server string, filters ...string) string {
 	text := section("pipeline:main", "pipeline = "+strings.Join(filters, " ")+" "+server+"-server")
 	text += section("app:"+server+"-server", "use = egg:swift#"+server)
 	for _, name := range filters {
-		use := strings.NewReplacer("-", "_", "cache", "memcache").Replace(name)
 		if !strings.Contains(text, "[filter:"+name+"]") {
-			text += section("filter:"+name, "use = egg:swift#"+use)
+			text += section("filter:"+name, "use = "+defaults.Use(name))
 		}
 	}
 	return text
 }
 
 func defaultProxy(adminKey string) string {
-	f := parseINI(section("DEFAULT", "bind_port = 8080") + pipeline("proxy", strings.Fields(
-		"catch_errors gatekeeper healthcheck proxy-logging cache listing_formats bulk tempurl formpost s3api tempauth iam "+
-			"copy container-quotas account-quotas slo dlo versioned_writes symlink proxy-logging")...))
+	f := parseINI(section("DEFAULT", "bind_port = 8080") + pipeline("proxy", defaults.Pipeline()...))
 	// Fernet tokens are valid on every proxy, without memcached.
 	f = f.set(authSection, "fernet_key_first", randomKey(base64.URLEncoding)).set(authSection, "active_fernet_key_id", "first")
 	f = f.set(authSection, "access_key_account", AdminAccount).set(authSection, adminOption, adminKey+" .admin .reseller_admin")
-	f = f.set("filter:healthcheck", "check_storage", "true")
 	return f.set("filter:iam", "secrets", randomKey(base64.StdEncoding)).String()
 }
 
@@ -133,6 +108,7 @@ func defaultReconciler() string {
 
 func defaultServer(server string) string {
 	text := section("DEFAULT", fmt.Sprint("bind_port = ", defaultPort(server))) + pipeline(server, "healthcheck", "recon")
+	text = parseINI(text).set("filter:healthcheck", "check_storage", "").String() + "\n" // only a proxy has that option
 	for _, name := range daemons.Names(func(d daemons.Daemon) bool { return d.IsBackground() && d.Home == server+"-server" }) {
 		text += section(name)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"apus/impl/config/defaults"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/ring"
 	"apus/impl/ring/builder"
@@ -20,7 +21,7 @@ const RaiseCommand = "apus cluster set-replicas 3"
 
 // SetStrong makes the first policy strongly consistent. The cluster must have no rings yet.
 func (s *Spec) SetStrong() {
-	s.Files[SwiftConf] = parseINI(s.Files[SwiftConf]).set(policySection+"0", "consistency", "strong").String()
+	s.setOptions(SwiftConf, defaults.For(AdminAccount).In(defaults.PolicySection))
 }
 
 // HasSingleDisk reports whether a ring must not have more than one disk.

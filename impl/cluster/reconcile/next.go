@@ -121,7 +121,7 @@ func Idle(d *cluster.Document) (bool, error) {
 	leaving := slices.ContainsFunc(d.Nodes, func(n cluster.Node) bool {
 		return leaves(n.State) || slices.ContainsFunc(n.Disks, func(d cluster.Disk) bool { return leaves(d.State) })
 	})
-	configured := d.Built() && len(d.Outdated()) == 0
+	configured := d.Built() && len(d.Outdated()) == 0 && !d.LacksDefaults()
 	return configured && !unfinished && !leaving && !d.Forced, err
 }
 
@@ -163,6 +163,10 @@ func Next(d *cluster.Document, o Observation) (next *cluster.Document, what stri
 	}
 	if what = forget(next, rings, o.Voters); what != "" {
 		return next, what, nil
+	}
+	if added := next.AddMissingDefaults(); len(added) > 0 {
+		next.Revision++
+		return next, "add the default options " + strings.Join(added, ", "), nil
 	}
 	what, err = stepPowerOrRings(next, rings, o, Cutoff(o.Now.Add(-age), o.Now))
 	return next, what, err
