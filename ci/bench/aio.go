@@ -37,7 +37,7 @@ func aio(r *load.Run) func(context.Context) error {
 	f.BoolVar(&b.asJSON, "json", false, "print rows as JSON lines")
 	f.BoolVar(&b.encryption, "encryption", false, "compare 64 MiB objects in clusters with and without encryption")
 	f.BoolVar(&b.tls, "tls", false, "compare clusters with and without mutual TLS between their nodes")
-	f.BoolVar(&b.consistency, "consistency", false, "compare the policies bronze (eventual) and gold (strong) of \"apus aio --consistency strong\"")
+	f.BoolVar(&b.consistency, "consistency", false, "compare an eventually and a strongly consistent cluster")
 	f.StringVar(&b.only, "only", "", "with --consistency or --versioning: run only the workloads whose names contain this text, such as \"strong GET of 4 KiB\"")
 	r.ProgramFlag(&b.base, "versioning", "", "compare versioned keys in a strong policy with those of this other apus `binary`")
 	r.Require(func() error {

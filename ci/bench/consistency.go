@@ -17,8 +17,7 @@ const (
 	maxRowBytes = 2 << 30
 )
 
-// compareConsistency measures an eventually and a strongly consistent policy of one cluster.
-// Both have three replicas on the same devices.
+// compareConsistency measures an eventually and a strongly consistent cluster. Both have three replicas on the same disk.
 func (b *aioRun) compareConsistency(ctx context.Context) error {
 	rows := []load.Row{
 		{Op: load.Get, Size: 4 << 10, Clients: consistencyClients},
@@ -27,13 +26,14 @@ func (b *aioRun) compareConsistency(ctx context.Context) error {
 		{Op: load.Put, Size: 1 << 20, Clients: 4},
 		{Op: load.List, Size: listedNames, Clients: consistencyClients},
 	}
-	cluster, _, err := b.start("aio", b.Binary, "--consistency", "strong")
-	if err != nil {
-		return err
+	var sides []*load.Endpoint
+	for _, consistency := range []string{"eventual", "strong"} {
+		e, _, err := b.start(consistency, b.Binary, "--consistency", consistency)
+		if err != nil {
+			return err
+		}
+		sides = append(sides, e)
 	}
-	eventual, strong := *cluster, *cluster
-	eventual.Name, eventual.Policy, strong.Name, strong.Policy = "eventual", "bronze", "strong", "gold"
-	sides := []*load.Endpoint{&eventual, &strong}
 	for _, e := range sides {
 		if err := e.Prepare(ctx, rows); err != nil {
 			return err

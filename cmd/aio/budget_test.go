@@ -40,7 +40,7 @@ func TestCostOfSmallRequests(t *testing.T) {
 		config   aio.Config
 		put, get cost
 	}{
-		{"three replicas", aio.Config{}, cost{1420, 160}, cost{335, 21}},
+		{"three eventual replicas", aio.Config{Consistency: aio.Eventual}, cost{1420, 160}, cost{335, 21}},
 		{"one strong replica", aio.Config{Nodes: 1, Consistency: aio.Strong}, cost{950, 57}, cost{390, 25}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -183,7 +183,7 @@ func BenchmarkSmallRequests(b *testing.B) {
 	for _, method := range []string{"PUT", "GET"} {
 		for _, nodes := range []int{1, 4} {
 			b.Run(fmt.Sprint(method, "/nodes=", nodes), func(b *testing.B) {
-				c := aio.Config{Dir: b.TempDir(), Reconfigure: true, Buckets: oneBucket(), Nodes: nodes, Consistency: map[int]aio.Consistency{1: aio.Strong}[nodes]}
+				c := aio.Config{Dir: b.TempDir(), Reconfigure: true, Buckets: oneBucket(), Nodes: nodes}
 				r := newReplayer(b, aiotest.Start(b, c))
 				requests := r.requests(method, "key", 64)
 				r.send(r.requests("PUT", "key", 64), requests)

@@ -136,6 +136,11 @@ func (c *Cluster) start(ctx context.Context) error {
 			return err
 		}
 	}
+	if c.config.Faults != "" && c.config.Consistency == Strong {
+		if err := c.prepareForFailure(noNode); err != nil {
+			return err
+		}
+	}
 	if err := c.startProxy(ctx, certificate); err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ import (
 func TestParallelClusters(t *testing.T) {
 	t.Parallel()
 	for name, cfg := range map[string]aio.Config{
-		"default": {}, "strong": {Consistency: aio.Strong}, "coded": {ErasureCoding: "4+2", Encrypt: true},
+		"default": {}, "eventual": {Consistency: aio.Eventual}, "coded": {ErasureCoding: "4+2", Encrypt: true},
 		"account": {Users: []aio.User{{AccessKey: "mine:me_1", SecretKey: "se/cr+et"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -222,7 +222,7 @@ func TestSettingsForOneRun(t *testing.T) {
 }
 
 func TestOneNode(t *testing.T) {
-	for name, cfg := range map[string]aio.Config{"eventual": {}, "strong": {Consistency: aio.Strong}, "mild faults": {Faults: "mild"}} {
+	for name, cfg := range map[string]aio.Config{"eventual": {Consistency: aio.Eventual}, "strong": {}, "mild faults": {Faults: "mild"}} {
 		t.Run(name, func(t *testing.T) {
 			cfg.Nodes, cfg.Buckets = 1, oneBucket()
 			c := aiotest.Start(t, cfg)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"apus/impl/host/real"
+	"apus/impl/lib/caspaxos"
 	"apus/impl/lib/ec"
 	"apus/impl/lib/usertext"
 )
@@ -57,7 +58,7 @@ type Config struct {
 	Nodes int
 	// ErasureCoding, such as "4+2", stores objects as data and parity fragments instead of replicas.
 	ErasureCoding string
-	// Consistency is that of the default storage policy. The default is Eventual.
+	// Consistency is that of the storage policy. The default is Strong, except with fewer than three fragments.
 	Consistency Consistency
 	// Encrypt encrypts objects at rest, with a random root secret.
 	Encrypt bool
@@ -77,7 +78,7 @@ type Config struct {
 	Dir string
 	// Reconfigure makes a cluster in Dir take Users, Region, Domains, CORSOrigins, Bind and Port from
 	// this Config alone, whatever the directory was created with. As in memory, anonymous requests
-	// and lifecycle rules are enabled, and the storage nodes of a new cluster use no ports.
+	// are enabled, and the storage nodes of a new cluster use no ports.
 	Reconfigure bool
 
 	// DrainTimeout is how long Close and StopNode let a server finish its requests before it aborts
@@ -205,7 +206,7 @@ func (c *Config) validateCoding() error {
 	if c.Nodes != 0 && c.Nodes < data+parity {
 		return invalid("Nodes", "%s fragments need %d nodes, not %d; raise or omit the setting", c.ErasureCoding, data+parity, c.Nodes)
 	}
-	if c.Consistency == Strong && data+parity < 3 {
+	if c.Consistency == Strong && data+parity < caspaxos.MinGroup {
 		return invalid("ErasureCoding", "strong consistency needs at least 3 fragments, not %s; use 2+1 or more", c.ErasureCoding)
 	}
 	return nil
@@ -222,8 +223,11 @@ func (c *Config) fragments() (data, parity int, ok bool) {
 func (c *Config) setDefaults() {
 	if data, parity, ok := c.fragments(); ok {
 		c.Nodes = cmp.Or(c.Nodes, max(data+parity, 3))
+		if data+parity < caspaxos.MinGroup {
+			c.Consistency = cmp.Or(c.Consistency, Eventual)
+		}
 	}
-	c.Nodes, c.Bind, c.Consistency = cmp.Or(c.Nodes, defaultNodes), cmp.Or(c.Bind, loopback), cmp.Or(c.Consistency, Eventual)
+	c.Nodes, c.Bind, c.Consistency = cmp.Or(c.Nodes, defaultNodes), cmp.Or(c.Bind, loopback), cmp.Or(c.Consistency, Strong)
 }
 
 // managed reports whether the cluster has no operator who edits its files and connects to its

@@ -64,7 +64,7 @@ func newDir(t *testing.T) string {
 
 // An existing cluster keeps its settings, and a Config that contradicts them is refused.
 func TestOpenExistingDir(t *testing.T) {
-	plain := Config{Dir: t.TempDir(), Nodes: 3}
+	plain := Config{Dir: t.TempDir(), Consistency: Eventual, Nodes: 3}
 	coded := Config{Dir: t.TempDir(), ErasureCoding: "4+2", Consistency: Strong, Encrypt: true}
 	require.NoError(t, errors.Join(plain.openDir(), coded.openDir()))
 	for _, tt := range []struct {

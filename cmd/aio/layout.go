@@ -67,9 +67,9 @@ func writeLayout(hfs host.FS, l *layout.Cluster) error {
 
 // profile returns the settings on which the options of the servers and daemons depend.
 func (c *Config) profile() layout.AllInOne {
+	owner, _ := c.mainUsers(nil)
 	return layout.AllInOne{
-		Nodes: cmp.Or(c.Nodes, defaultNodes), Strong: c.Consistency == Strong, InMemory: c.Dir == "", Managed: c.managed(), Faults: c.Faults != "",
-		Lifecycle: c.Apply != "",
+		Nodes: cmp.Or(c.Nodes, defaultNodes), Account: owner.Account, Strong: c.Consistency == Strong, InMemory: c.Dir == "", Faults: c.Faults != "",
 	}
 }
 
@@ -85,7 +85,7 @@ func (c *Config) layout() *layout.Cluster {
 		Proxies: []layout.Proxy{{Name: proxyName, IP: c.Bind, Port: c.Port, ConfDir: c.etc(""), SwiftDir: c.etc("")}},
 	}
 	c.profile().Configure(l)
-	l.Filters["s3api"] = append(c.s3Options(), l.Filters["s3api"]...)
+	l.Filters["s3api"] = append(l.Filters["s3api"], c.s3Options()...)
 	if data, parity, ok := c.fragments(); ok {
 		l.Policies[0].Replicas, l.Policies[0].EC = data+parity, &layout.EC{Type: ecType, Data: data, Parity: parity, Segment: policy.DefaultSegment}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func TestWritesBeyondMemoryLimit(t *testing.T) {
-	for name, cfg := range map[string]aio.Config{"replicas": {}, "strong fragments": {ErasureCoding: "2+2", Consistency: aio.Strong}} {
+	for name, cfg := range map[string]aio.Config{"default": {}, "eventual": {Consistency: aio.Eventual}, "fragments": {ErasureCoding: "2+2"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // each refusal takes a second
 			cfg.MemoryLimit, cfg.Buckets = 64<<20, publicBuckets("bucket")

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -24,51 +21,48 @@ func (c *Cluster) StopNode(n int) error {
 	if err := c.checkNode(n); err != nil || c.nodes[n-1] == nil {
 		return err
 	}
-	if c.config.Nodes > 1 {
-		var passes errgroup.Group
-		for i := range c.nodes {
-			if !c.hasVoters || i == n-1 && c.config.Consistency == Strong {
-				passes.Go(func() error { return c.establishVoters(i) })
-			}
-		}
-		if err := passes.Wait(); err != nil {
-			return err
-		}
-		c.hasVoters = true
+	if err := c.prepareForFailure(n - 1); err != nil {
+		return err
 	}
 	err := stop(c.nodes[n-1])
 	c.setNode(n-1, nil)
 	return err
 }
 
-// establishVoters runs a pass of the replicators of c.nodes[i]. A partition of a strong policy needs
-// all nodes of the cluster until it has voters, and a test may stop one before the daemons' own first pass ends.
-// In an eventually consistent cluster, the same holds for creating IAM users.
+// noNode is the argument of prepareForFailure if any node may fail.
+const noNode = -1
+
+// prepareForFailure lets the cluster serve without c.nodes[leaving]. A partition of a strong policy needs all nodes
+// until it has voters, and a test may stop one before the daemons' own first pass ends.
+func (c *Cluster) prepareForFailure(leaving int) error {
+	if c.config.Nodes == 1 {
+		return nil
+	}
+	var passes errgroup.Group
+	for i := range c.nodes {
+		catchesUpOthers := i == leaving && c.config.Consistency == Strong
+		if !c.hasVoters || catchesUpOthers {
+			passes.Go(func() error { return c.establishVoters(i) })
+		}
+	}
+	if err := passes.Wait(); err != nil {
+		return err
+	}
+	c.hasVoters = true
+	return nil
+}
+
+// establishVoters runs a pass of the replicators of c.nodes[i]. An eventually consistent cluster needs voters only for IAM's records.
 func (c *Cluster) establishVoters(i int) error {
 	if c.config.Consistency != Strong {
 		return c.runPass(i, "object-replicator", map[string]string{"establish_voters": "true", "override_policies": "0"})
 	}
-	start := time.Now()
-	if err := c.runPass(i, "container-replicator", nil); err != nil {
-		return err
-	}
-	// That pass spends at most 30 seconds on voters, in which a slow process, such as one with the race
-	// detector, misses partitions. Batches reach them all, but each adds a wait of a second.
-	const batchSize = 16
-	slow := time.Since(start) > 25*time.Second
-	for first := 0; slow && first < 1<<c.config.profile().PartPower(); first += batchSize {
-		var batch []string
-		for p := range batchSize {
-			batch = append(batch, strconv.Itoa(first+p))
-		}
-		if err := c.runPass(i, "container-replicator", map[string]string{"override_partitions": strings.Join(batch, ",")}); err != nil {
+	for _, kind := range []daemon.Kind{"container-replicator", "object-replicator", "object-reconstructor"} {
+		if err := c.runPass(i, kind, nil); err != nil {
 			return err
 		}
 	}
-	if err := c.runPass(i, "object-replicator", nil); err != nil {
-		return err
-	}
-	return c.runPass(i, "object-reconstructor", nil)
+	return nil
 }
 
 // runPass runs one pass of a daemon of c.nodes[i], with further options.

@@ -13,12 +13,10 @@ import (
 	"strconv"
 	"strings"
 
-	"apus/impl/config"
 	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/host/memory"
 	"apus/impl/host/real"
-	"apus/impl/storage/ballast"
 	"apus/impl/tools/layout"
 )
 
@@ -31,25 +29,6 @@ const certificateFile = "aio-proxy.pem"
 // idleDatabases is the number of unused databases that each server of a cluster in memory keeps
 // open. The default assumes a machine for each server, and SQLite's memory is outside the heap.
 const idleDatabases = 8
-
-// missingDefaults returns the options that a daemon of a single node needs, and that the files in its directory do not set.
-func (c *Config) missingDefaults(kind daemon.Kind) map[string]string {
-	options := map[string]string{}
-	if c.Dir == "" || c.Nodes != 1 || !kind.HasDevices() {
-		return options
-	}
-	file, err := config.Load(disk(), c.etc(nodeName(0)+"/"+string(kind.Server())+".conf"))
-	if err != nil { // the daemon reports it
-		return options
-	}
-	if file.Section("app:"+string(kind.Server())).String("ballast_mb", "") == "" { // packing tombstones needs it in any policy
-		options["ballast_mb"] = strconv.Itoa(ballast.DefaultLimit >> 20)
-	}
-	if kind == daemon.ObjectUpdater && file.Section(string(kind)).String("interval", "") == "" { // no other replica has the rows
-		options["interval"] = "15"
-	}
-	return options
-}
 
 // overrides returns the options that replace those in a daemon's own section.
 func (c *Config) overrides(kind daemon.Kind) map[string]string {
@@ -94,6 +73,9 @@ func (c *Config) overlay(base host.FS, certificate []byte) (host.FS, error) {
 	if text, err = c.addIAM(text); err != nil {
 		return nil, err
 	}
+	if text, err = c.addMissingDefaults(base, text); err != nil {
+		return nil, err
+	}
 	o := overlayFS{base, memory.New(4*maxSize, real.Clock{})}
 	return o, errors.Join(o.add(conf, []byte(text)), o.add(c.etc(certificateFile), certificate))
 }
@@ -131,7 +113,7 @@ func (c *Config) editProxyConf(text string, configured []layout.User) (string, e
 		// A new key revokes the tokens of the users who are removed.
 		auth.set = append(auth.set, "fernet_key_cluster = "+randomText(base64.URLEncoding.EncodeToString))
 		auth.remove = []string{"user_", "user64_"}
-		s3.set, s3.remove = c.s3Options(), []string{"location", "any_region"}
+		s3.set = append(c.s3Options(), "cors_preflight_allow_origin = *")
 		text = migrateProxyConfig(text, isPublic(c.Bind))
 	}
 	text, ok := auth.apply(text)

@@ -3,6 +3,7 @@ package aio
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -88,21 +89,12 @@ func readProxySettings(hfs host.FS, conf string) (p proxySettings, err error) {
 	return p, nil
 }
 
-// s3Options returns the options of s3api that depend on c, including defaults.
+// s3Options returns the options of s3api that depend on c, whether or not it sets them explicitly.
 func (c *Config) s3Options() []string {
-	options := []string{c.domainOption(), "default_cors_origins = " + c.origins()}
-	if c.Region == "" {
-		options = append(options, "any_region = true")
-	} else {
-		options = append(options, "location = "+c.Region)
+	return []string{
+		c.domainOption(), "default_cors_origins = " + c.origins(), c.anonymousOption(nil),
+		"location = " + cmp.Or(c.Region, defaultRegion), fmt.Sprint("any_region = ", c.Region == ""),
 	}
-	if c.managed() || c.Apply != "" { // features that an operator would opt in to
-		options = append(options, "cors_preflight_allow_origin = *", "lifecycle = true")
-	}
-	if c.managed() || c.hasAnonymousAccess() {
-		options = append(options, c.anonymousOption(nil))
-	}
-	return options
 }
 
 // requestedS3Options returns the options of s3api that c sets explicitly.

@@ -89,7 +89,7 @@ func (o *aioOptions) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.Console, "console-address", "", "address of the web console as [IP]:PORT, or off (default: a free port on 127.0.0.1; in a container, off)")
 	f.IntVar(&o.Nodes, "nodes", 0, "number of storage nodes in a new cluster, each with one device: 1 for one replica, or at least 3 (default 4)")
 	f.StringVar(&o.ErasureCoding, "erasure-coding", "", "erasure-code a new cluster's objects into DATA+PARITY fragments, such as 4+2, with one node per fragment")
-	f.StringVar((*string)(&o.Consistency), "consistency", "", "consistency of a new cluster's default storage policy: strong or eventual (default eventual)")
+	f.StringVar((*string)(&o.Consistency), "consistency", "", "consistency of a new cluster's storage policy: strong or eventual (default strong)")
 	f.BoolVar(&o.Encrypt, "encrypt", false, "encrypt a new cluster's objects at rest, with a random root secret in DIR/etc/keymaster.conf")
 	f.BoolVar(&o.memory, "memory", false, "store all data in memory and discard it on exit; warnings go to standard error")
 	f.StringVar(&o.limit, "memory-limit", "1GiB", "with --memory: storage capacity, counting all replicas or fragments; uploads beyond it get 507")

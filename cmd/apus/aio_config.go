@@ -111,8 +111,6 @@ func (o *aioOptions) resolveStorage() (err error) {
 		o.Dir = cmp.Or(o.Dir, defaultAIODir)
 		old, err := aio.ReadConfig(o.Dir)
 		if errors.Is(err, fs.ErrNotExist) && o.Reconfigure {
-			// As with MinIO, reads must agree after a container was killed during a write.
-			o.Consistency = cmp.Or(o.Consistency, aio.Strong)
 			o.isNew, o.Encrypt = true, o.Encrypt || o.wantsEncryption && !o.given["encrypt"]
 		}
 		if err != nil {

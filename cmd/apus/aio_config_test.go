@@ -9,19 +9,16 @@ import (
 	"apus/cmd/aio/aiotest"
 )
 
-// Only a new directory of the image is strongly consistent by default.
+// The flag takes precedence over the variable. Without both, package aio decides.
 func TestResolveConsistency(t *testing.T) {
-	fresh, existing := aio.Config{Dir: t.TempDir(), Reconfigure: true}, aio.Config{Dir: t.TempDir(), Reconfigure: true}
-	require.NoError(t, aiotest.Start(t, existing).Close())
+	fresh := aio.Config{Dir: t.TempDir(), Reconfigure: true}
 	for name, tt := range map[string]struct {
 		config         aio.Config
 		variable, want string // want is the consistency or the error
 	}{
-		"image":    {fresh, "", "strong"},
+		"neither":  {fresh, "", ""},
 		"variable": {fresh, "eventual", "eventual"},
 		"invalid":  {fresh, "yes", `APUS_CONSISTENCY should be strong or eventual; was "yes"`},
-		"existing": {existing, "", ""},
-		"apus aio": {aio.Config{Dir: fresh.Dir}, "", ""},
 		"flag":     {aio.Config{Dir: fresh.Dir, Consistency: aio.Eventual}, "strong", "eventual"},
 	} {
 		o := aioOptions{Config: tt.config, given: map[string]bool{"consistency": tt.config.Consistency != ""}}

@@ -298,7 +298,7 @@ func TestAppliedAtTheStart(t *testing.T) {
 	cfg := aio.Config{Nodes: 1, Apply: save(t, "users: {app: {buckets: {data: read-write}, keys: {app: {secret: {env: APP_SECRET}}}}}\n"+
 		"buckets: {data: {anonymous: download, quota: 1GiB, lifecycle: {expireDays: 1}}, safe: {policy: "+onlyTLS+"}}")}
 	if !real.Portable { // it has no directories
-		cfg.Dir, cfg.Consistency = t.TempDir(), aio.Strong
+		cfg.Dir = t.TempDir()
 		first, err := aio.Start(t.Context(), cfg)
 		require.NoError(t, err)
 		require.NoError(t, first.Close())

@@ -2,7 +2,10 @@ package layout
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
+
+	"apus/impl/config/defaults"
 )
 
 const (
@@ -15,42 +18,44 @@ const (
 // AllInOne describes a cluster that runs in one process, as those of "apus aio" and of the container image do.
 // The simulator takes the options of its single node from here too.
 type AllInOne struct {
-	Nodes    int
-	Strong   bool // the default storage policy is strongly consistent
+	Nodes int
+	// Account is that of the first user.
+	Account  string
+	Strong   bool // the storage policy is strongly consistent
 	InMemory bool
-	Managed  bool // no operator edits its files
-	// Lifecycle applies the lifecycle rules of a cluster that is not Managed.
-	Lifecycle bool
-	Faults    bool // a fault plan stalls nodes so that they time out
+	Faults   bool // a fault plan stalls nodes so that they time out
 }
 
 // Replicas returns the number of replicas in a policy without erasure coding.
 func (a AllInOne) Replicas() int { return min(a.Nodes, 3) }
 
-// PartPower returns the partition power. One node has nothing to balance, and each
-// partition costs it files and a share of every background pass.
+// PartPower returns the partition power. The cluster never grows, so four partitions for each node suffice.
+// Each further one would cost files, voters and a share of every background pass.
 func (a AllInOne) PartPower() int {
-	if a.Nodes == 1 {
-		return 2
-	}
-	return 8
+	const partitionsPerNode, maxPower = 4, 8
+	return min(bits.Len(uint(a.Nodes*partitionsPerNode-1)), maxPower)
 }
 
-// Configure sets the storage policies of a cluster, and the options of its servers, filters and daemons.
+// Omitted returns the names of the default options that do not suit such a cluster. Its proxy is behind no
+// load balancer, and a health check must not restart a container because a test has stopped its nodes.
+func (a AllInOne) Omitted() []string { return []string{"check_storage"} }
+
+func (a AllInOne) defaults(section string) []string {
+	return defaults.For(a.Account).Without(a.Omitted()...).In(section).Lines()
+}
+
+// Configure sets the storage policy of a cluster, and the options of its servers, filters and daemons.
 func (a AllInOne) Configure(l *Cluster) {
 	l.Replicas, l.PartPower, l.Cache, l.Daemons = a.Replicas(), a.PartPower(), true, a.Daemons()
-	l.Policies = []Policy{
-		{Name: "gold", Replicas: l.Replicas, Strong: a.Strong}, {Name: "silver", Replicas: min(a.Nodes, 2)}, {Name: "bronze", Aliases: "copper", Replicas: l.Replicas},
-	}
+	l.Policies = []Policy{{Name: "gold", Replicas: l.Replicas, Strong: a.Strong}}
+	l.Swift = append([]string{"[" + defaults.ConstraintsSection + "]"}, a.defaults(defaults.ConstraintsSection)...)
 	// Without error limiting, the proxy uses a node as soon as it has restarted.
 	l.Proxy = []string{"allow_account_management = true", "error_suppression_interval = 0"}
-	l.Filters = map[string][]string{
-		"iam": {AnyIssuer},
-		"slo": {NoSegmentRateLimit, "max_manifest_segments = 10000", "max_manifest_size = 16777216"}, "dlo": {NoSegmentRateLimit},
-		"s3api": {"max_upload_part_num = 10000", "immutable_parts = true", "round_up_last_modified = false", "default_checksum = true", "policies_in_swift_api = true"},
+	own := map[string][]string{"iam": {AnyIssuer}, "slo": {NoSegmentRateLimit}, "dlo": {NoSegmentRateLimit}}
+	l.Filters = map[string][]string{}
+	for _, name := range defaults.Pipeline() {
+		l.Filters[name] = append(a.defaults("filter:"+name), own[name]...)
 	}
-	// Amazon allows 2 KB of metadata in any shape. The Authorization header lists every name.
-	l.Swift = []string{"[swift-constraints]", "max_meta_name_length = 2048", "max_meta_value_length = 2048", "max_meta_count = 1024", "max_header_size = 16384"}
 	if !a.Faults {
 		waitForBusyNodes(l)
 	}
@@ -86,12 +91,8 @@ func (a AllInOne) Daemons() map[string][]string {
 		"account-reaper": every(60), "container-sync": every(60), "container-sharder": every(30), "container-reconciler": every(60),
 		"container-updater": every(15), // the expirer finds a new queue once its account lists it
 		"object-updater":    every(15), // one node has no other replica of a row
-		expirer:             append(every(30), "dequeue_from_legacy = true"),
 	}
-	if a.Managed || a.Lifecycle {
-		options[expirer] = append(options[expirer], "s3_lifecycle_interval = 30")
-	}
-	options[expirer] = append(options[expirer], a.collectorOptions()...)
+	options[expirer] = lastOfEach(a.defaults(expirer), every(30), []string{"s3_lifecycle_interval = 30"}, a.collectorOptions())
 	if a.InMemory { // no tool can reach a database to enable sharding
 		options["container-sharder"] = every(1800)
 	}

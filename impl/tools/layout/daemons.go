@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/config/defaults"
 	"apus/impl/host"
 	"apus/impl/swift/daemons"
 )
@@ -63,7 +64,7 @@ func internalPipeline(b *iniBuilder, extra ...filter) {
 	b.section("filter:proxy-logging", "use = egg:swift#proxy_logging")
 	b.section("filter:cache", "use = egg:swift#memcache", "memcache_backend = local")
 	for _, f := range extra {
-		b.section("filter:"+f.name, "use = egg:swift#"+f.use)
+		b.section("filter:"+f.name, "use = "+defaults.Use(f.name))
 		b.lines(f.options)
 	}
 }
@@ -77,7 +78,7 @@ func (c *Cluster) WriteInternal(hfs host.FS, n Node) error {
 	var client, reconcilerConf iniBuilder
 	client.section("DEFAULT", "swift_dir = "+c.dir(n.SwiftDir, n.SwiftDir))
 	client.lines(c.Default)
-	internalPipeline(&client, append([]filter{{"symlink", "symlink", nil}}, c.encryptionFilters(n.SwiftDir, n.SwiftDir)...)...)
+	internalPipeline(&client, append([]filter{{"symlink", nil}}, c.encryptionFilters(n.SwiftDir, n.SwiftDir)...)...)
 	if err := writeIfAbsent(hfs, path.Join(n.SwiftDir, "internal-client.conf"), client.String()); err != nil || !n.Singletons {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"apus/impl/config"
+	"apus/impl/config/defaults"
 	"apus/impl/host"
 	"apus/impl/ring"
 	"apus/impl/ring/builder"
@@ -65,7 +66,8 @@ type Cluster struct {
 	// AuthFilters, if set, names the filters that take the place of tempauth in the proxies'
 	// pipeline. It may include tempauth.
 	AuthFilters []string
-	// Filters holds extra "key = value" lines for the proxies' filters, by filter name.
+	// Filters holds extra "key = value" lines for the proxies' filters, by filter name. Of two
+	// lines with one key, the later counts.
 	Filters map[string][]string
 	// Extra "key = value" lines: Proxy, Object, Container and Account for the app sections,
 	// Updater for both updaters, ObjectUpdater for the object-updater only, Default for
@@ -266,54 +268,60 @@ func (c *Cluster) SwiftConf() string {
 
 // filter is one element of the proxies' pipeline.
 type filter struct {
-	name, use string
-	options   []string
+	name    string
+	options []string
 }
 
-// proxyFilters returns the proxies' pipeline, outermost first. It has every filter, each
-// configured not to affect requests that do not use it.
-func proxyFilters() []filter {
-	f := func(name string, options ...string) filter {
-		return filter{name, strings.ReplaceAll(name, "-", "_"), options}
-	}
-	return []filter{
-		f("catch_errors"), f("gatekeeper"), f("healthcheck"), f("proxy-logging"),
-		{"cache", "memcache", []string{"memcache_backend = local"}},
-		f("etag-quoter", "enable_by_default = false"),
-		f("cname_lookup", "storage_domain ="), f("domain_remap", "storage_domain = "+StorageDomain),
-		f("listing_formats"), f("name_check", "forbidden_chars =", "maximum_length = 4096", "forbidden_regexp ="),
-		f("bulk"), f("list_endpoints"), f("tempurl"), f("formpost"), f("ratelimit"), f("crossdomain"),
-		f("container_sync"), f("s3api"), f("tempauth"),
-		f("ratelimit"), f("read_only"), // the account of an S3 request is known only from here on
-		f("staticweb"), f("copy"), f("container-quotas"), f("account-quotas"),
-		f("slo"), f("dlo"), f("versioned_writes", "allow_versioned_writes = true", "allow_object_versioning = true"),
-		f("symlink"), f("proxy-logging"),
-	}
-}
-
-// filters returns the filters of one of this cluster's proxies.
-func (c *Cluster) filters(p Proxy) []filter {
-	all := proxyFilters()
-	if c.IAMSecret != "" {
-		i := slices.IndexFunc(all, func(f filter) bool { return f.name == "tempauth" })
-		all = slices.Insert(all, i+1, filter{"iam", "iam", []string{"secrets = " + c.IAMSecret}})
-	}
-	if len(c.AuthFilters) > 0 {
-		var auth []filter
-		for _, name := range c.AuthFilters {
-			auth = append(auth, filter{name: name, use: name})
+// filters returns the pipeline of one of this cluster's proxies, outermost first. It has the optional filters too,
+// each configured not to affect requests that do not use it.
+func (c *Cluster) filters(p Proxy) (all []filter) {
+	for _, f := range defaults.Filters() {
+		switch {
+		case c.omits(f.Name):
+		case f.Name == "tempauth" && len(c.AuthFilters) > 0:
+			for _, name := range c.AuthFilters {
+				all = append(all, filter{name: name})
+			}
+		default:
+			all = append(all, filter{f.Name, c.filterOptions(f.Name)})
 		}
-		i := slices.IndexFunc(all, func(f filter) bool { return f.name == "tempauth" })
-		all = slices.Replace(all, i, i+1, auth...)
 	}
-	all = slices.Insert(all, len(all)-1, c.encryptionFilters(p.ConfDir, p.SwiftDir)...)
-	if len(c.Memcached) > 0 {
-		i := slices.IndexFunc(all, func(f filter) bool { return f.name == "cache" })
-		all[i].options = []string{"memcache_servers = " + strings.Join(c.Memcached, ",")}
+	return slices.Insert(all, len(all)-1, c.encryptionFilters(p.ConfDir, p.SwiftDir)...)
+}
+
+func (c *Cluster) omits(filter string) bool {
+	switch filter {
+	case "cache":
+		return !c.Cache
+	case "iam":
+		return c.IAMSecret == ""
+	case "list_endpoints":
+		return c.Public
 	}
-	return slices.DeleteFunc(all, func(f filter) bool {
-		return f.name == "cache" && !c.Cache || f.name == "list_endpoints" && c.Public
-	})
+	return false
+}
+
+func (c *Cluster) filterOptions(filter string) []string {
+	switch filter {
+	case "cache":
+		if len(c.Memcached) > 0 {
+			return []string{"memcache_servers = " + strings.Join(c.Memcached, ",")}
+		}
+		return []string{"memcache_backend = local"}
+	case "iam":
+		return []string{"secrets = " + c.IAMSecret}
+	case "etag-quoter":
+		return []string{"enable_by_default = false"}
+	case "cname_lookup":
+		return []string{"storage_domain ="}
+	case "domain_remap":
+		return []string{"storage_domain = " + StorageDomain}
+	case "name_check":
+		return []string{"forbidden_chars =", "maximum_length = 4096", "forbidden_regexp ="}
+	case "versioned_writes":
+		return defaults.For("").In("filter:versioned_writes").Lines()
+	}
+	return nil
 }
 
 const keymasterFile = "keymaster.conf"
@@ -326,8 +334,8 @@ func (c *Cluster) encryptionFilters(home, swiftDir string) []filter {
 		return nil
 	}
 	return []filter{
-		{c.keymaster(), c.keymaster(), []string{"keymaster_config_path = " + c.dir(home, path.Join(swiftDir, keymasterFile))}},
-		{"encryption", "encryption", nil},
+		{c.keymaster(), []string{"keymaster_config_path = " + c.dir(home, path.Join(swiftDir, keymasterFile))}},
+		{"encryption", nil},
 	}
 }
 
@@ -345,7 +353,8 @@ func (c *Cluster) ProxyConf(p Proxy) string {
 		names = append(names, f.name)
 	}
 	b.section("pipeline:main", "pipeline = "+strings.Join(names, " ")+" proxy-server")
-	b.section("app:proxy-server", "use = egg:swift#proxy", "account_autocreate = true")
+	b.section(defaults.ProxySection, "use = egg:swift#proxy")
+	b.lines(defaults.For("").In(defaults.ProxySection).Lines())
 	if !c.Public {
 		b.lines([]string{"allow_open_expired = true"})
 	}
@@ -354,9 +363,8 @@ func (c *Cluster) ProxyConf(p Proxy) string {
 	for _, f := range c.filters(p) {
 		if !seen[f.name] {
 			seen[f.name] = true
-			b.section("filter:"+f.name, "use = egg:swift#"+f.use)
-			b.lines(f.options)
-			b.lines(c.Filters[f.name])
+			b.section("filter:"+f.name, "use = "+defaults.Use(f.name))
+			b.lines(lastOfEach(f.options, c.Filters[f.name]))
 		}
 	}
 	b.section("filter:tempauth", "use = egg:swift#tempauth",
@@ -437,6 +445,19 @@ func (b *iniBuilder) lines(lines []string) {
 		b.WriteString(l)
 		b.WriteByte('\n')
 	}
+}
+
+// lastOfEach joins lists of "key = value" lines, and drops each line whose key a later one has.
+func lastOfEach(lists ...[]string) (lines []string) {
+	key := func(line string) string {
+		name, _, _ := strings.Cut(line, "=")
+		return strings.TrimSpace(name)
+	}
+	for _, line := range slices.Concat(lists...) {
+		lines = slices.DeleteFunc(lines, func(earlier string) bool { return key(earlier) == key(line) })
+		lines = append(lines, line)
+	}
+	return lines
 }
 
 // ServerKinds returns the kinds of storage server on a node.

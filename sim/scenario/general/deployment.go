@@ -76,7 +76,7 @@ func (r *run) singleNodeConfig() cluster.Config {
 			return &event.Sink{Quarantine: func(e event.Quarantine) { r.checkQuarantine(machine, e) }}
 		},
 		Tune: func(l *layout.Cluster) {
-			layout.AllInOne{Nodes: 1, Strong: true, Managed: true}.Configure(l)
+			layout.AllInOne{Nodes: 1, Strong: true}.Configure(l)
 			l.IAMSecret, l.Default, l.Nodes[0].Mounts = l.FernetKey, []string{"log_level = WARNING"}, false
 			l.Filters["s3api"] = append(l.Filters["s3api"], clientOptions()...)
 			addUsers(l)

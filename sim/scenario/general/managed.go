@@ -41,7 +41,7 @@ const (
 
 // managedConfig returns machines without a configuration. Only their disks are drawn.
 func (r *run) managedConfig() cluster.Config {
-	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: true, PoliciesInSwift: true}
+	r.model = reference.Config{MinPartSize: minPartSize, ImmutableParts: true, PoliciesInSwift: true, DefaultChecksum: reference.CRC64NVME}
 	r.operator = managed.New(r.world, observer{r}, r.world.Options[ChangeOption])
 	r.turn = make(chan struct{}, 1)
 	cfg := cluster.Config{
