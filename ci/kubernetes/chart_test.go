@@ -42,6 +42,7 @@ podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}`,
 imagePullSecrets: [{name: registry}]
 clusterDomain: example.org
 existingHashSecret: hash
+newStore: true
 existingCAConfigMap: certificates
 nodeTLS: {mode: connect, existingSecret: nodes}
 rings: {nodes: 11, partPower: 14, resources: {limits: {memory: 1Gi}}}
@@ -175,7 +176,7 @@ func TestUpdateStrategy(t *testing.T) {
 func TestUpgradeKeepsSecretsAndRings(t *testing.T) {
 	old := installed(t)
 	upgraded := mustRender(t, 2, old, anyImage, fourPods)
-	require.Len(t, all[*corev1.Secret](upgraded), 3)
+	require.Len(t, all[*corev1.Secret](upgraded), 4)
 	require.ElementsMatch(t, all[*corev1.Secret](old), all[*corev1.Secret](upgraded))
 	hash := "Secret/" + prefix + "hash"
 	require.True(t, *upgraded[hash].(*corev1.Secret).Immutable)
@@ -184,11 +185,16 @@ func TestUpgradeKeepsSecretsAndRings(t *testing.T) {
 	require.NotContains(t, upgraded, "ConfigMap/"+prefix+"rings")
 	require.Contains(t, podTemplates(upgraded)["job"].Spec.Containers[0].Command, "--create=false")
 	pods := []string{prefix + "storage-0", prefix + "storage-1", prefix + "storage-2", prefix + "storage-3"}
+	var claims []string
+	for _, pod := range pods {
+		claims = append(claims, "data-"+pod)
+	}
 	require.Equal(t, []rbacv1.PolicyRule{
 		{APIGroups: []string{""}, Resources: []string{"configmaps"}, ResourceNames: []string{prefix + "rings"}, Verbs: []string{"get", "patch"}},
 		{APIGroups: []string{"apps"}, Resources: []string{"statefulsets"}, ResourceNames: []string{prefix + "storage"}, Verbs: []string{"get"}},
 		{APIGroups: []string{""}, Resources: []string{"pods"}, ResourceNames: pods, Verbs: []string{"get"}},
 		{APIGroups: []string{""}, Resources: []string{"pods/eviction"}, ResourceNames: pods, Verbs: []string{"create"}},
+		{APIGroups: []string{""}, Resources: []string{"persistentvolumeclaims"}, ResourceNames: claims, Verbs: []string{"get", "patch"}},
 	}, all[*rbacv1.Role](upgraded)[0].Rules)
 	require.NotEqual(t, all[*batchv1.Job](old)[0].Name, all[*batchv1.Job](upgraded)[0].Name)
 }
@@ -202,7 +208,7 @@ func TestIAM(t *testing.T) {
 	} {
 		o := mustRender(t, 1, nil, anyImage, values)
 		conf := o["ConfigMap/"+prefix+"proxy"].(*corev1.ConfigMap).Data["proxy-server.conf.d_10-chart.conf"]
-		require.Equal(t, want.filter, strings.Contains(conf, "auth iam copy "), values)
+		require.Equal(t, want.filter, strings.Contains(conf, "auth iam staticweb "), values)
 		require.Equal(t, want.filter, strings.Contains(conf, "\n[filter:iam]\nuse = egg:swift#iam"), values)
 		require.Equal(t, want.secret, o["Secret/"+prefix+"iam"] != nil, values)
 		require.Equal(t, want.secret, strings.Contains(podTemplates(o)["proxy"].String(), prefix+"iam"), values)
@@ -256,15 +262,18 @@ func TestInvalidValues(t *testing.T) {
 		"rings: {nodes: 4}":           "rings.nodes (4) <= storage.replicas (3)",
 		"rings: {partPower: 15}":      "/rings/partPower",
 		"nodeTLS: {mode: on}":         "/nodeTLS/mode",
-		"nodeTLS: {mode: accept}":     "needs nodeTLS.existingSecret",
+		"existingHashSecret: hash":    "set newStore to true for a new store",
 		"auth: {type: none}":          "/auth/type",
 		"encryption: {enabled: true}": "needs encryption.existingSecret",
 
-		"auth: {type: keystone, existingSecret: login}":                  "needs auth.keystone.url",
-		"auth: {type: keystone, keystone: {url: 'https://k/v3'}}":        "needs auth.keystone.password",
-		`auth: {keystone: {password: "two\nlines"}}`:                     "/auth/keystone/password",
-		"auth: {tempauth: {users: [{account: a_b, name: c}]}}":           "/auth/tempauth/users/0/account",
-		"auth: {tempauth: {users: [{account: a, name: b, key: 'c d'}]}}": "/auth/tempauth/users/0/key",
+		"{existingHashSecret: hash, newStore: true}":                       "name a Secret in nodeTLS.existingSecret",
+		"{existingHashSecret: hash, newStore: false, consistency: strong}": "consistency has no effect",
+		"{consistency: strong, rings: {replicas: 2}}":                      "needs 3 replicas or a single storage pod",
+		"auth: {type: keystone, existingSecret: login}":                    "needs auth.keystone.url",
+		"auth: {type: keystone, keystone: {url: 'https://k/v3'}}":          "needs auth.keystone.password",
+		`auth: {keystone: {password: "two\nlines"}}`:                       "/auth/keystone/password",
+		"auth: {tempauth: {users: [{account: a_b, name: c}]}}":             "/auth/tempauth/users/0/account",
+		"auth: {tempauth: {users: [{account: a, name: b, key: 'c d'}]}}":   "/auth/tempauth/users/0/key",
 	} {
 		_, err := render(t, 1, nil, anyImage, values)
 		require.ErrorContains(t, err, want, values)

@@ -22,7 +22,7 @@ func TestContainers(t *testing.T) {
 	built := loadImages(t)
 	t.Run("Images", func(t *testing.T) { testImages(t, built) })
 	t.Run("Lifecycle", func(t *testing.T) { testLifecycle(t, newCluster(t, built)) })
-	t.Run("RequiredTLS", func(t *testing.T) { testRequiredTLS(t, newCluster(t, built)) })
+	t.Run("OwnCertificate", func(t *testing.T) { testOwnCertificate(t, newCluster(t, built)) })
 	t.Run("KeystoneAndEncryption", func(t *testing.T) { testKeystoneAndEncryption(t, newCluster(t, built)) })
 }
 

@@ -104,8 +104,8 @@ func TestTLSModeChangesOneStepAtATime(t *testing.T) {
 	}
 }
 
-// testRequiredTLS runs a release that requires TLS, and adds a storage pod, for which the ring job must reach all of them.
-func testRequiredTLS(t *testing.T, k *cluster) {
+// testOwnCertificate runs a release with the user's certificate, and adds a storage pod, for which the ring job must reach all of them.
+func testOwnCertificate(t *testing.T, k *cluster) {
 	k.objects.add(tlsSecret())
 	k.values = append(k.values, withTLS("require"))
 	require.NoError(t, k.apply())

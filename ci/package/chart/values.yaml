@@ -8,7 +8,16 @@ clusterDomain: cluster.local
 
 # A Secret with the key swift.conf, which holds the hash path prefix and suffix and at most one
 # storage policy. By default the chart generates one. Its content must never change.
+# For a new store, give [storage-policy:0] the option "consistency = strong".
 existingHashSecret: ""
+
+# The consistency of a new store: strong or eventual. It cannot change later. By default it is strong if
+# rings.replicas is at least 3, or if there is a single storage pod.
+consistency: ""
+
+# Whether the store has all the defaults of a new one, among them public buckets and TLS between pods: true, false or auto.
+# With auto, the chart finds out at the first installation or upgrade. With Argo CD or "helm template" it cannot.
+newStore: auto
 
 # A ConfigMap of further CA certificates in PEM format, for Keystone and Barbican.
 existingCAConfigMap: ""
@@ -29,8 +38,8 @@ rings:
   ignoreHealth: false
   # Build new rings although volumes exist. Only for volumes that have never held data.
   create: false
-  # Never build new rings. With Argo CD or "helm template", set this after the first installation:
-  # the chart cannot see existing volumes there, and would replace lost rings with new ones.
+  # Never build new rings. With Argo CD or "helm template", set this after the first installation
+  # to revoke the ring jobs' right to create ConfigMaps.
   forbidCreate: false
   resources: {}
 
@@ -127,11 +136,12 @@ extraConfig:
 
 # Mutual TLS for the connections to the storage pods.
 nodeTLS:
-  # off, accept, connect or require. Change it one step per upgrade, and let all pods restart after each.
+  # off, accept, connect, require or auto, which is require for a new store and otherwise off.
+  # Change it one step per upgrade, and let all pods restart after each.
   # With require, the storage pods' probes only check that the ports are open.
-  mode: "off"
+  mode: auto
   # A Secret with the keys ca.crt, tls.crt and tls.key, as cert-manager writes it. Renewals need no restart.
-  # Every certificate of that CA is accepted, so it must issue no others.
+  # Every certificate of that CA is accepted, so it must issue no others. By default the chart generates one.
   existingSecret: ""
 
 # Memcached, and storage servers without nodeTLS, have no authentication, so only this release's pods may reach them.

@@ -36,7 +36,8 @@ const help = `Usage: apus kubernetes-rings [options]
 Updates the rings in a ConfigMap so that they use the first NODES pods of a StatefulSet. It runs
 in a pod, with that pod's service account. Each run makes at most one change, and only if the
 cluster is healthy, so run it periodically. With --stateful-set, it first restarts the pods that
-have an outdated revision, one at a time and only while all others are ready.
+have an outdated revision, one at a time and only while all others are ready. It also marks
+their volume claims, and never builds new rings for a marked one.
 It connects to the pods as [node-tls] in /etc/swift/swift.conf says, if that file exists.
 
 The exit status is 0 if the rings are up to date, were changed, or must wait for a later run,
@@ -146,7 +147,8 @@ func run(ctx context.Context, h *host.Host, o options, std tools.Std) error {
 			return err
 		})
 	}
-	return errors.Join(err, u.retry(ctx, "change", func() error { return u.update(ctx) }))
+	err = errors.Join(err, u.retry(ctx, "change", func() error { return u.update(ctx) }))
+	return errors.Join(err, u.markVolumes(ctx))
 }
 
 // retry repeats a step for as long as it is postponed and --wait allows.

@@ -43,6 +43,11 @@ func (u *updater) update(ctx context.Context) error {
 	if stored == nil && !u.create {
 		return fmt.Errorf("the ConfigMap %s does not exist; restore it from a backup, or use --create for a cluster without data", u.configMap)
 	}
+	if stored == nil {
+		if err := u.checkNewVolumes(ctx); err != nil {
+			return err
+		}
+	}
 	rings := []*ringUpdate{{kind: health.Accounts, port: 6202}, {kind: health.Containers, port: 6201}, {kind: health.Objects, port: 6200}}
 	pods := 0
 	for _, r := range rings {
@@ -97,7 +102,7 @@ func (u *updater) query(ctx context.Context, kind health.Kind, r *ring.Ring) hea
 }
 
 // checkUnused refuses new rings for pods that are running, which they cannot do without rings.
-// It cannot tell an unreachable pod with data from a new one, so only --create protects those.
+// It cannot tell an unreachable pod with data from a new one, which checkNewVolumes protects.
 func (u *updater) checkUnused(ctx context.Context, r *ringUpdate) error {
 	status := u.query(ctx, r.kind, r.next)
 	for _, d := range r.Added {

@@ -6,6 +6,7 @@ slash in the path under /etc/swift.
 {{- define "apus.storageFiles" -}}
 {{- $ports := dict "account" 6202 "container" 6201 "object" 6200 }}
 {{- $daemons := dict "account" "reaper" "container" "updater" "object" "updater" }}
+{{ include "apus.swiftFile" . }}
 {{- range $server, $port := $ports }}
 {{ $server }}-server.conf.d_10-chart.conf: |
   [DEFAULT]
@@ -23,9 +24,10 @@ slash in the path under /etc/swift.
   [filter:recon]
   use = egg:swift#recon
 
-  [{{ $server }}-replicator]
-  [{{ $server }}-auditor]
-  [{{ $server }}-{{ get $daemons $server }}]
+  {{- range list "replicator" "auditor" (get $daemons $server) }}
+  [{{ $server }}-{{ . }}]
+  {{- include "apus.options" (list $ (print $server "-" .)) | indent 2 }}
+  {{- end }}
   {{- if eq $server "container" }}
   [container-sharder]
   {{- end }}
@@ -34,55 +36,53 @@ slash in the path under /etc/swift.
 {{- end }}
 
 {{- define "apus.proxyFiles" -}}
-{{- $s3 := .Values.s3.enabled }}
-{{- $auth := ternary "s3api tempauth" "tempauth" $s3 }}
-{{- if eq .Values.auth.type "keystone" }}
-{{- $auth = ternary "authtoken s3api s3token keystoneauth" "authtoken keystoneauth" $s3 }}
-{{- end }}
-{{- if include "apus.hasIAM" . }}
-{{- $auth = print $auth " iam" }}
-{{- end }}
+{{- $filters := include "apus.filters" . | trim | splitList " " }}
+{{ include "apus.swiftFile" . }}
 {{ include "apus.memcacheFile" . }}
 proxy-server.conf.d_10-chart.conf: |
   [DEFAULT]
   bind_port = 8080
 
   [pipeline:main]
-  pipeline = catch_errors gatekeeper healthcheck proxy-logging cache listing_formats bulk tempurl {{ $auth }} copy container_quotas account_quotas slo dlo versioned_writes symlink {{ include "apus.encryptionFilters" . }}proxy-logging proxy-server
+  pipeline = {{ initial $filters | join " " }} {{ include "apus.encryptionFilters" . }}{{ last $filters }} proxy-server
   {{- include "apus.commonSections" . | nindent 2 }}
-  {{- range list "gatekeeper" "healthcheck" "listing_formats" "bulk" "tempurl" "copy" "container_quotas" "account_quotas" "dlo" }}
+  {{- range without $filters "catch_errors" "proxy-logging" "cache" "symlink" "tempauth" "authtoken" "s3token" "keystoneauth" }}
 
   [filter:{{ . }}]
   use = egg:swift#{{ . }}
+  {{- if eq . "s3api" }}
+  location = {{ $.Values.s3.region }}
   {{- end }}
-
-  [filter:slo]
-  use = egg:swift#slo
-  max_manifest_segments = 10000
-  max_manifest_size = 16777216
-
-  [filter:versioned_writes]
-  use = egg:swift#versioned_writes
-  allow_object_versioning = true
-  {{- if $s3 }}
-
-  [filter:s3api]
-  use = egg:swift#s3api
-  location = {{ .Values.s3.region }}
-  immutable_parts = true
-  max_upload_part_num = 10000
-  lifecycle = true
+  {{- include "apus.options" (list $ (print "filter:" .)) | indent 2 }}
   {{- end }}
   {{- include (printf "apus.%sSections" .Values.auth.type) . | nindent 2 }}
-  {{- if include "apus.hasIAM" . }}
-
-  [filter:iam]
-  use = egg:swift#iam
-  {{- end }}
 proxy-server.conf.d_30-extra.conf: {{ get .Values.extraConfig "proxy-server" | toJson }}
 {{- end }}
 
+{{/* The proxies' filters except those of encryption, separated by spaces. */}}
+{{- define "apus.filters" -}}
+{{- $omitted := list "container_sync" }}
+{{- if not .Values.s3.enabled }}{{ $omitted = append $omitted "s3api" }}{{ end }}
+{{- if not (include "apus.hasIAM" .) }}{{ $omitted = append $omitted "iam" }}{{ end }}
+{{- if not (include "apus.isNewStore" .) }}{{ $omitted = concat $omitted (list "formpost" "staticweb") }}{{ end }}
+{{- $keystone := dict }}
+{{- if eq .Values.auth.type "keystone" }}
+{{- $keystone = ternary (dict "s3api" "authtoken s3api s3token" "tempauth" "keystoneauth") (dict "tempauth" "authtoken keystoneauth") .Values.s3.enabled }}
+{{- end }}
+{{- range (.Files.Get "defaults.yaml" | fromYaml).pipeline }}
+{{- if not (has . $omitted) }} {{ get $keystone . | default (replace "-quotas" "_quotas" .) }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* The part of swift.conf that can change. The hash Secret overrides it. */}}
+{{- define "apus.swiftFile" -}}
+swift.conf_05-chart.conf: |
+  [swift-constraints]
+  {{- include "apus.options" (list . "swift-constraints") | indent 2 }}
+{{- end }}
+
 {{- define "apus.expirerFiles" -}}
+{{ include "apus.swiftFile" . }}
 {{ include "apus.memcacheFile" . }}
 internal-client.conf: |
   [pipeline:main]
@@ -90,10 +90,7 @@ internal-client.conf: |
   {{- include "apus.commonSections" . | nindent 2 }}
 object-expirer.conf.d_10-chart.conf: |
   [object-expirer]
-  dequeue_from_legacy = true
-  {{- if .Values.s3.enabled }}
-  s3_lifecycle_interval = 3600
-  {{- end }}
+  {{- include "apus.options" (list . "object-expirer") | indent 2 }}
 object-expirer.conf.d_30-extra.conf: {{ get .Values.extraConfig "object-expirer" | toJson }}
 {{- end }}
 
@@ -121,7 +118,7 @@ memcache.conf: |
 {{- define "apus.commonSections" }}
 [app:proxy-server]
 use = egg:swift#proxy
-account_autocreate = true
+{{- include "apus.options" (list . "app:proxy-server") }}
 
 [filter:catch_errors]
 use = egg:swift#catch_errors

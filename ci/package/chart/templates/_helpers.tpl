@@ -81,13 +81,11 @@ projected:
     - secret:
         name: {{ $.Values.existingHashSecret | default (printf "%s-hash" $name) | quote }}
         items:
-          {{- if include "apus.hasTLS" $ }}
-          # The Secret is immutable, so swift.conf becomes a directory with a second file.
+          # The Secret is immutable, so swift.conf is a directory with further files.
           - {key: swift.conf, path: swift.conf/10-hash.conf}
+    {{- if include "apus.hasTLS" $ }}
     - {{ include "apus.tlsConfigSource" $ | indent 6 | trim }}
-          {{- else }}
-          - {key: swift.conf, path: swift.conf}
-          {{- end }}
+    {{- end }}
     - configMap:
         name: {{ $name }}-rings
         items:

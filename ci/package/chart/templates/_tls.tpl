@@ -1,6 +1,10 @@
 {{/* YAML reads an unquoted off as false, and "helm upgrade --reuse-values" may lack the key. */}}
 {{- define "apus.tlsMode" -}}
-{{ (.Values.nodeTLS).mode | default "off" }}
+{{- $mode := (.Values.nodeTLS).mode | default "off" }}
+{{- if ne $mode "auto" }}{{ $mode }}
+{{- else if include "apus.isNewStore" . }}require
+{{- else }}off
+{{- end }}
 {{- end }}
 
 {{/* Not empty if the pods need their certificate. */}}
@@ -36,7 +40,7 @@ downwardAPI:
 {{- if include "apus.hasTLS" . -}}
 - name: node-tls
   secret:
-    secretName: {{ required "nodeTLS.mode needs nodeTLS.existingSecret" .Values.nodeTLS.existingSecret | quote }}
+    secretName: {{ .Values.nodeTLS.existingSecret | default (printf "%s-node-tls" (include "apus.name" .)) | quote }}
     defaultMode: 0440
 {{- end }}
 {{- end }}

@@ -1,7 +1,7 @@
 {{- $apply := .Values.apply | default dict }}
 {{- if $apply.file }}
 {{- $name := include "apus.name" . }}
-{{- $hasOwnUser := and (eq .Values.auth.type "tempauth") (not .Values.auth.existingSecret) .Values.auth.tempauth.users }}
+{{- $hasOwnUser := include "apus.firstAccount" . }}
 {{- if not (include "apus.hasIAM" .) }}
 {{- fail "apply.file needs the iam filter; set s3.enabled and iam.enabled" }}
 {{- else if not (or $hasOwnUser $apply.existingSecret) }}

@@ -13,7 +13,7 @@
 {{- if and .Values.rings.create .Values.rings.forbidCreate }}
 {{- fail "rings.create and rings.forbidCreate must not both be set" }}
 {{- end }}
-{{- /* Under "helm template", lookup finds nothing, so every rendering looks like the first installation. */}}
+{{- /* Under "helm template", lookup finds nothing, so every rendering looks like the first installation. The Job checks the volumes too. */}}
 {{- $create := not (or $rings .Values.rings.forbidCreate) }}
 {{- $needed := int (dig "data" "pods" "0" $rings) }}
 {{- if lt $pods $needed }}
@@ -97,6 +97,10 @@ rules:
     resourceNames: [{{ range $i := until $pods }}{{ if $i }}, {{ end }}{{ $name }}-storage-{{ $i }}{{ end }}]
     verbs: [{{ $verb }}]
   {{- end }}
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims]
+    resourceNames: [{{ range $i := until $pods }}{{ if $i }}, {{ end }}data-{{ $name }}-storage-{{ $i }}{{ end }}]
+    verbs: [get, patch]
   {{- if $create }}
   # Kubernetes cannot restrict this verb to a name. The first upgrade, or rings.forbidCreate, revokes it.
   - apiGroups: [""]
