@@ -31,7 +31,7 @@ localize() {
   local root=$TOP/$MACHINE file
   cp "$root"/etc/swift/*.conf "$root/run"
   for file in "$root"/run/*-server.conf "$root"/run/*-reconciler.conf; do
-    [ ! -e "$file" ] || sed -i -e "s/= 127.0.0.1$/= 127.0.0.1${MACHINE#store}/" -e "/^\[DEFAULT\]/a\\
+    [ ! -e "$file" ] || sed -i -e '/^interval = /d' -e "s/= 127.0.0.1$/= 127.0.0.1${MACHINE#store}/" -e "/^\[DEFAULT\]/a\\
 swift_dir = $root/etc/swift\ndevices = $root/srv/node\nmount_check = false\nrecon_cache_path = $root/run\\
 log_address = $TOP/log\ninterval = 1\nconn_timeout = 60\npost_quorum_timeout = 60" "$file"
   done

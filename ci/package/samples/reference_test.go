@@ -32,7 +32,7 @@ apus reads Swift's configuration files, normally from /etc/swift. This page list
 
 - The value shown is the default, unless the description calls it an example. An empty value means that the option is
   unset or that the description gives the default.
-- A **bold** value is set in the sample file that the package installs. It may be required, or differ from the default.
+- A **bold** value is set in the sample file that the package installs. It is required, or one of [the defaults of a new store](defaults.md).
 - † marks an option that Swift does not have.
 - Options in [DEFAULT] apply to every section of their file. To override one in an app or filter section, write "set NAME = VALUE".
 - An option that several sections have with the same default is described in the first of them. The others link to it.

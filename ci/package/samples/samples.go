@@ -1,14 +1,18 @@
 // Package samples renders the sample configuration files. conf/ lists the options of each file
-// with their defaults, and explain.txt describes each option once for all files.
+// with their built-in values, and explain.txt describes each option once for all files. The options
+// and the pipeline of a new store come from package defaults.
 package samples
 
 import (
+	"cmp"
 	"embed"
 	"fmt"
 	"io/fs"
 	"regexp"
 	"slices"
 	"strings"
+
+	"apus/impl/config/defaults"
 )
 
 //go:embed conf explain.txt
@@ -76,7 +80,7 @@ func Render(name string) (string, error) {
 		if !ok && text != "" {
 			return "", fmt.Errorf("%s: %q is neither section nor option", name, text)
 		}
-		in = l.Section
+		in, text = l.Section, withDefaults(name, l, text)
 		description := explained[in+"/"+l.Option]
 		if description == "" {
 			description = explained[l.Option]
@@ -95,7 +99,48 @@ func Render(name string) (string, error) {
 	return b.String(), nil
 }
 
-// explanations returns the descriptions in explain.txt, by "name" or "section/name".
+// withDefaults returns the text of a line of a file as a new store has it.
+func withDefaults(file string, l Line, text string) string {
+	if file == "proxy-server.conf" && l.Option == "pipeline" {
+		needsSecret := func(filter string) bool { return filter == "iam" }
+		return "pipeline = " + strings.Join(slices.DeleteFunc(defaults.Pipeline(), needsSecret), " ") + " proxy-server"
+	}
+	for _, o := range defaults.For("").In(l.Section) {
+		if o.Name == l.Option {
+			return o.Line()
+		}
+	}
+	return text
+}
+
+// explainReplacedValues adds the built-in value to the description of each option that withDefaults sets.
+func explainReplacedValues(descriptions map[string]string) error {
+	names, err := Names()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		content, err := files.ReadFile("conf/" + name)
+		if err != nil {
+			return err
+		}
+		in := ""
+		for text := range strings.SplitSeq(string(content), "\n") {
+			l, ok := Parse(text, in)
+			if !ok {
+				continue
+			}
+			in = l.Section
+			isReplaced := l.Commented && withDefaults(name, l, text) != text
+			if key := in + "/" + l.Option; isReplaced && l.Value != "" {
+				descriptions[key] = cmp.Or(descriptions[key], descriptions[l.Option]) + " Without this option, the value is " + l.Value + "."
+			}
+		}
+	}
+	return nil
+}
+
+// explanations returns the descriptions of the options, by "name" or "section/name".
 func explanations() (map[string]string, error) {
 	text, err := files.ReadFile("explain.txt")
 	if err != nil {
@@ -113,7 +158,7 @@ func explanations() (map[string]string, error) {
 		}
 		all[name] = why
 	}
-	return all, nil
+	return all, explainReplacedValues(all)
 }
 
 // comment writes text as wrapped comment lines.
