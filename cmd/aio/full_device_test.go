@@ -16,9 +16,13 @@ import (
 // Devices that fill up during an upload give the same response as those that refuse its length.
 func TestDevicesFillDuringUpload(t *testing.T) {
 	t.Parallel()
-	for _, coding := range []string{"", "2+2"} {
+	for _, tt := range []struct {
+		consistency Consistency
+		coding      string
+		status      int
+	}{{Eventual, "", 503}, {Eventual, "2+2", 503}, {Strong, "", 507}, {Strong, "2+2", 507}} {
 		c, err := Start(t.Context(), Config{
-			MemoryLimit: minMemory, ErasureCoding: coding, Buckets: []Bucket{{Name: "bucket", Anonymous: AccessPublic}}, Log: t.Output(),
+			MemoryLimit: minMemory, Consistency: tt.consistency, ErasureCoding: tt.coding, Buckets: []Bucket{{Name: "bucket", Anonymous: AccessPublic}}, Log: t.Output(),
 		})
 		require.NoError(t, err)
 		defer c.Close()
@@ -31,8 +35,8 @@ func TestDevicesFillDuringUpload(t *testing.T) {
 			req.Meta.Log = c.log
 			resp := c.front.proxy.Serve(t.Context(), req) // behind the memory limit, as with disks
 			resp.Discard()
-			require.Equal(t, 503, resp.Status)
-			require.Contains(t, resp.Header.Get(web.CauseHeader), "no-space", "%q, length %d", coding, length)
+			require.Equal(t, tt.status, resp.Status, "%+v, length %d", tt, length)
+			require.Contains(t, resp.Header.Get(web.CauseHeader), "no-space", "%+v, length %d", tt, length)
 		}
 	}
 }

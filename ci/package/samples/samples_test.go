@@ -17,6 +17,7 @@ import (
 	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/middleware/filtertest"
+	"apus/impl/tools/layout"
 	"apus/sim/disk"
 )
 
@@ -208,16 +209,17 @@ func tryBuild(t *testing.T, kind daemon.Kind, text, common string) (string, erro
 	m := disk.NewMachine(clock)
 	m.Mount("/", disk.New("d", rand.New(rand.NewPCG(1, 1)), disk.Config{}))
 	p := m.Process("server")
-	ring, err := os.ReadFile("../../../impl/tools/locations/testdata/swift/account.ring.gz")
+	single := layout.Cluster{Replicas: 1, PartPower: 1, Nodes: []layout.Node{{IP: "127.0.0.1", Devices: []string{"d1"}, Ports: layout.DefaultPorts()}}}
+	rings, err := single.Rings()
 	require.NoError(t, err)
+	require.NoError(t, single.WriteSwiftDir(p, "/etc/swift", rings))
 	for name, text := range map[string]string{
-		"/etc/swift/account.ring.gz": string(ring), "/etc/swift/container.ring.gz": string(ring), "/etc/swift/object.ring.gz": string(ring),
 		"/etc/swift/swift.conf": common, "/etc/swift/test.conf": text,
 		"/etc/swift/memcache.conf": uncommented(t, "memcache.conf"), "/etc/swift/backend-ratelimit.conf": uncommented(t, "backend-ratelimit.conf"),
 		"/etc/swift/internal-client.conf": uncommented(t, "internal-client.conf"), "/etc/swift/container-sync-realms.conf": uncommented(t, "container-sync-realms.conf"),
 	} {
 		require.NoError(t, p.MkdirAll(path.Dir(name), 0o755))
-		f, err := p.OpenFile(name, host.ReadWrite|host.Create, 0o600)
+		f, err := p.OpenFile(name, host.ReadWrite|host.Create|host.Truncate, 0o600)
 		require.NoError(t, err)
 		_, err = io.WriteString(f, text)
 		require.NoError(t, err)
