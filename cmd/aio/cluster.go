@@ -165,7 +165,10 @@ func (c *Cluster) openStorage() (err error) {
 		return err
 	}
 	c.files = append(c.files, lock)
-	return cfg.openDir()
+	if err := cfg.openDir(); err != nil {
+		return err
+	}
+	return cfg.saveUsers()
 }
 
 func (c *Cluster) openLog() error {

@@ -209,16 +209,37 @@ func TestSettingsForOneRun(t *testing.T) {
 	require.NoError(t, err)
 
 	c := aiotest.Start(t, aio.Config{
-		Dir: dir, Log: io.Discard, Users: []aio.User{{AccessKey: "AKIA_1", SecretKey: "s"}},
-		Buckets: []aio.Bucket{{Name: "bucket", Anonymous: aio.AccessPublic}},
+		Dir: dir, Log: io.Discard, Buckets: []aio.Bucket{{Name: "bucket", Anonymous: aio.AccessPublic}},
 	})
-	require.Equal(t, []string{first.Endpoint, "test:AKIA_1", "AKIA_1"}, []string{c.Endpoint, c.SwiftUser, c.AccessKey})
-	for _, s3 := range []client{owner(t, c), anonymous(t, c), {t, c, first.AccessKey, first.SecretKey, first.Region}} {
+	require.Equal(t, first.Endpoint, c.Endpoint)
+	for _, s3 := range []client{owner(t, c), anonymous(t, c)} {
 		s3.want(200, "GET /bucket", "")
 	}
 	after, err := os.ReadFile(conf)
 	require.NoError(t, err)
 	require.Equal(t, string(before), string(after))
+}
+
+func TestReplacedUsersStayOut(t *testing.T) {
+	t.Parallel()
+	cfg := aio.Config{Dir: t.TempDir(), Nodes: 1, Log: io.Discard, Buckets: oneBucket()}
+	c := aiotest.Start(t, cfg)
+	require.True(t, c.HasBuiltInKeys())
+	replaced := [][2]string{{"minioadmin", "minioadmin"}, {"admin:admin", "admin"}, {"test:tester", "testing"}}
+	for _, user := range []aio.User{{AccessKey: "AKIA_1", SecretKey: "one"}, {AccessKey: "me", SecretKey: "two"}, {AccessKey: "me", SecretKey: "three"}} {
+		_, token := login(t, c)
+		for _, cfg.Users = range [][]aio.User{{user}, nil} {
+			require.NoError(t, c.Close())
+			c = aiotest.Start(t, cfg)
+			require.False(t, c.HasBuiltInKeys())
+			client{t, c, user.AccessKey, user.SecretKey, c.Region}.want(200, "GET /bucket", "")
+			for _, keys := range replaced {
+				client{t, c, keys[0], keys[1], c.Region}.want(403, "GET /", "")
+			}
+			anonymous(t, c).want(401, "GET /v1/AUTH_test", "", "X-Auth-Token", token)
+		}
+		replaced = append(replaced, [2]string{user.AccessKey, user.SecretKey})
+	}
 }
 
 func TestOneNode(t *testing.T) {

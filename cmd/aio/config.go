@@ -23,7 +23,7 @@ type Config struct {
 	// Buckets are created for the first user, unless they exist.
 	Buckets []Bucket
 	// Users replace the default users, minioadmin:minioadmin and Swift's test users. In an existing
-	// directory they are added for this run.
+	// directory they replace those and the Users of earlier runs, for good. Users that were added to its files by hand stay.
 	Users []User
 	// Targets are registered for all accounts, whether or not they can be reached yet. In an existing
 	// directory they replace the settings of targets with the same names, and other targets stay.
@@ -37,7 +37,7 @@ type Config struct {
 	// Domains are domains for virtual-hosted addressing, in addition to localhost.
 	Domains []string
 	// CORSOrigins are the origins from which browsers may use buckets that have no CORS rules. The
-	// default is any origin.
+	// default is any origin, or only those of this machine while a default user has its default secret.
 	CORSOrigins []string
 
 	// Bind is the proxy's IP address or host name. The default is 127.0.0.1.

@@ -106,7 +106,7 @@ func TestGeneratedCertificate(t *testing.T) {
 	}
 }
 
-// New clusters accept any region and origin, report no future dates, and have Amazon's limits.
+// New clusters accept any region and local origins, report no future dates, and have Amazon's limits.
 func TestDefaults(t *testing.T) {
 	t.Parallel()
 	for name, cfg := range map[string]aio.Config{
@@ -123,7 +123,7 @@ func TestDefaults(t *testing.T) {
 				s3.want(200, "PUT /bucket/copy", "", "X-Amz-Copy-Source", "/bucket/key")
 				s3.multipart("/bucket/parts", 10000, metadata...)
 				for _, key := range []string{"key", "copy", "parts"} {
-					r := s3.want(200, "GET /bucket/"+key, "", "Origin", "http://app.test")
+					r := s3.want(200, "GET /bucket/"+key, "", "Origin", "http://localhost:3000")
 					for item := range slices.Chunk(metadata, 2) {
 						require.Equal(t, item[1], r.header.Get(item[0]), key)
 					}

@@ -22,6 +22,7 @@ type front struct {
 	player     atomic.Pointer[doors.Player] // nil: there are no faults
 	caCert     []byte                       // nil: the proxy has no generated certificate
 	slots      int                          // concurrent client requests; 0: unlimited
+	browsers   *browserGuard                // nil: the cluster has no built-in keys
 	proxy      web.Handler
 	started    chan struct{}
 }
@@ -54,7 +55,7 @@ func (f *front) wrap(h *host.Host, kind daemon.Kind, next web.Handler) web.Handl
 		if resp := f.serveRoute(req); resp != nil {
 			return resp
 		}
-		return next.Serve(ctx, req)
+		return f.browsers.serve(ctx, req, next)
 	})
 }
 

@@ -82,7 +82,10 @@ func (c *Cluster) enableConsole(account string) error {
 		_ = ln.Close() // nothing has been written
 	}
 	c.shared.ConsoleAddress = c.config.Console
-	c.shared.Console = func(env daemon.ConsoleEnv) (daemon.Console, error) { return console.NewForLab(env, account, &c.lab) }
+	c.shared.Console = func(env daemon.ConsoleEnv) (daemon.Console, error) {
+		pages, err := console.NewForLab(env, account, &c.lab)
+		return c.guardConsole(pages), err
+	}
 	return nil
 }
 

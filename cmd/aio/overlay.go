@@ -1,8 +1,6 @@
 package aio
 
 import (
-	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -94,6 +92,7 @@ func (c *Config) overlay(base host.FS, certificate []byte) (host.FS, error) {
 	if text, err = c.addIAM(text); err != nil {
 		return nil, err
 	}
+	text = c.limitDefaultOrigins(text)
 	o := overlayFS{base, memory.New(4*maxSize, real.Clock{})}
 	return o, errors.Join(o.add(conf, []byte(text)), o.add(c.etc(certificateFile), certificate))
 }
@@ -116,49 +115,24 @@ func (c *Config) addIAM(text string) (string, error) {
 
 // editProxyConf returns the text of the proxy's configuration for this run.
 func (c *Config) editProxyConf(text string, configured []layout.User) (string, error) {
-	auth := sectionEdit{section: "[filter:tempauth]"}
+	auth := sectionEdit{section: tempauthSection}
 	s3 := sectionEdit{section: "[filter:s3api]", set: c.requestedS3Options(configured)}
-	if len(c.Users) > 0 || c.Reconfigure {
-		auth.set = []string{"access_key_account = " + sharedAccount}
-		for _, u := range c.tempauthUsers() {
-			auth.set = append(auth.set, u.Option())
-		}
-	}
-	if !c.Reconfigure && len(c.Users) > 0 {
-		auth.set = append(auth.set, tokenKeysFor(auth.set, text)...)
-	}
 	if c.Reconfigure {
 		// A new key revokes the tokens of the users who are removed.
-		auth.set = append(auth.set, "fernet_key_cluster = "+randomText(base64.URLEncoding.EncodeToString))
+		auth.set = append(userOptions(c.tempauthUsers()), "fernet_key_cluster = "+randomText(base64.URLEncoding.EncodeToString))
 		auth.remove = []string{"user_", "user64_"}
 		s3.set, s3.remove = c.s3Options(), []string{"location", "any_region"}
 		text = migrateProxyConfig(text, isPublic(c.Bind))
 	}
-	text, ok := auth.apply(text)
-	if !ok {
-		return "", invalid("Users", "%s has no section %s; add the users to its auth filter, or use another directory", c.etc(proxyConf), auth.section)
+	text, _ = auth.apply(text) // saveUsers has found the section
+	if err := c.checkHasUsers(text); err != nil {
+		return "", err
 	}
-	if text, ok = s3.apply(text); !ok {
+	text, ok := s3.apply(text)
+	if !ok {
 		return "", fmt.Errorf("%s has no section %s for %q; add the section, or use another directory", c.etc(proxyConf), s3.section, s3.set)
 	}
 	return text, nil
-}
-
-// tokenKeysFor returns options that replace the Fernet keys in a configuration, if the options of a run
-// change its users. The keys depend on those options, so a token lasts only while they stay the same.
-func tokenKeysFor(options []string, conf string) (keys []string) {
-	lines := strings.Split(conf, "\n")
-	if !slices.ContainsFunc(options, func(o string) bool { return !slices.Contains(lines, o) }) {
-		return nil
-	}
-	for _, line := range lines {
-		if name, key, ok := strings.Cut(line, "="); ok && strings.HasPrefix(name, "fernet_key_") {
-			mac := hmac.New(sha256.New, []byte(key))
-			mac.Write([]byte(strings.Join(options, "\n")))
-			keys = append(keys, name+"= "+base64.URLEncoding.EncodeToString(mac.Sum(nil)))
-		}
-	}
-	return keys
 }
 
 // sectionEdit is a change to one section of a configuration file.
@@ -190,11 +164,7 @@ func (e sectionEdit) apply(text string) (_ string, ok bool) {
 }
 
 func (e sectionEdit) drops(line string) bool {
-	option := func(line string) string {
-		name, _, _ := strings.Cut(line, "=")
-		return strings.TrimSpace(name)
-	}
-	return slices.ContainsFunc(e.set, func(l string) bool { return option(l) == option(line) }) ||
+	return slices.ContainsFunc(e.set, func(l string) bool { return optionName(l) == optionName(line) }) ||
 		slices.ContainsFunc(e.remove, func(prefix string) bool { return strings.HasPrefix(line, prefix) })
 }
 

@@ -23,6 +23,7 @@ func (c *Cluster) startProxy(ctx context.Context, certificate []byte) (err error
 	if err != nil {
 		return err
 	}
+	c.front.browsers = c.config.newBrowserGuard(p)
 	swiftUser, s3User := c.config.mainUsers(p.users)
 	if p.hasIAM && p.region != "" { // an operator can have removed what the console needs
 		if err := c.enableConsole(s3User.Account); err != nil {
@@ -61,6 +62,9 @@ type proxySettings struct {
 	hasIAM        bool
 	users         []layout.User
 	keyAccount    string // of access keys that name none
+
+	hasBuiltInKeys   bool
+	origins, domains []string // that any filter names
 }
 
 func readProxySettings(hfs host.FS, conf string) (p proxySettings, err error) {
@@ -75,14 +79,19 @@ func readProxySettings(hfs host.FS, conf string) (p proxySettings, err error) {
 	p.tls = app.Options.String("cert_file", "") != ""
 	for _, f := range filters {
 		switch f.Use {
+		case "domain_remap":
+			p.domains = append(p.domains, f.Options.List("storage_domain")...)
 		case "s3api":
+			p.domains = append(p.domains, f.Options.List("storage_domain")...)
+			p.origins = slices.Concat(f.Options.List("default_cors_origins"), f.Options.List("cors_preflight_allow_origin"))
 			p.region = f.Options.String("location", defaultRegion)
 		case "iam":
 			p.hasIAM = true
 		case "encryption":
 			p.encrypts = !f.Options.Bool("disable_encryption", false)
 		case "tempauth":
-			p.users, p.keyAccount = readableUsers(f.Options), f.Options.String("access_key_account", "")
+			p.users, p.keyAccount = configuredUsers(f.Options), f.Options.String("access_key_account", "")
+			p.hasBuiltInKeys = slices.ContainsFunc(userOptions(p.users), hasBuiltInSecret)
 		}
 	}
 	return p, nil

@@ -36,7 +36,7 @@ func TestKeysAreNotRoutes(t *testing.T) {
 		"endpoints/a/c/o", "recon/mem", "minio/health/new", "minio/health/live", "minio/admin/v3/info", "_apus/ca.crt", "metrics",
 	} {
 		roundTrip("/"+key, "Host", "pub.localhost")
-		anonymous(t, c).want(200, "OPTIONS /"+key, "", "Host", "pub.localhost", "Origin", "http://app",
+		anonymous(t, c).want(200, "OPTIONS /"+key, "", "Host", "pub.localhost", "Origin", "http://app.localhost",
 			"Access-Control-Request-Method", "PUT", "Access-Control-Request-Headers", "authorization")
 	}
 	for _, path := range []string{"/auth/login.html", "/info/a", "/endpoints/a/c/o", "/recon/mem", "/minio/health/new", "/crossdomain.xml/a"} {

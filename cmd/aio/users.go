@@ -1,6 +1,7 @@
 package aio
 
 import (
+	"encoding/base64"
 	"fmt"
 	"regexp"
 	"slices"
@@ -82,10 +83,15 @@ func (u User) tempauth() layout.User {
 	return layout.User{Account: account, Name: name, Key: u.SecretKey, Groups: groups}
 }
 
-// tempauthUsers returns c.Users, or else Swift's usual test users and MinIO's default user.
+// builtInUsers returns Swift's usual test users and MinIO's default user.
+func builtInUsers() []layout.User {
+	return append(layout.TestUsers(), User{AccessKey: "minioadmin", SecretKey: "minioadmin"}.tempauth())
+}
+
+// tempauthUsers returns c.Users, or else the built-in users.
 func (c *Config) tempauthUsers() (users []layout.User) {
 	if len(c.Users) == 0 {
-		return append(layout.TestUsers(), User{AccessKey: "minioadmin", SecretKey: "minioadmin"}.tempauth())
+		return builtInUsers()
 	}
 	for _, u := range c.Users {
 		users = append(users, u.tempauth())
@@ -114,14 +120,22 @@ func (c *Config) mainUsers(configured []layout.User) (forSwift, forS3 layout.Use
 
 func swiftName(u layout.User) string { return u.Account + ":" + u.Name }
 
-// readableUsers returns the users in tempauth's options, except those with base64-encoded
-// names.
-func readableUsers(tempauth *config.Section) (users []layout.User) {
-	for _, option := range tempauth.Prefixed("user_") {
+// configuredUsers returns the users in tempauth's options.
+func configuredUsers(tempauth *config.Section) (users []layout.User) {
+	for _, option := range slices.Concat(tempauth.Prefixed("user_"), tempauth.Prefixed("user64_")) {
 		names, words := strings.Split(option, "_"), strings.Fields(tempauth.String(option, ""))
-		if len(names) == 3 && len(words) > 0 {
-			users = append(users, layout.User{Account: names[1], Name: names[2], Key: words[0], Groups: words[1:]})
+		if len(names) != 3 || len(words) == 0 {
+			continue // tempauth reports it
 		}
+		if names[0] == "user64" {
+			names[1], names[2] = decodeName(names[1]), decodeName(names[2])
+		}
+		users = append(users, layout.User{Account: names[1], Name: names[2], Key: words[0], Groups: words[1:]})
 	}
 	return users
+}
+
+func decodeName(encoded string) string {
+	name, _ := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "=")) // tempauth reports an error
+	return string(name)
 }

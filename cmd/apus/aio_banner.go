@@ -46,13 +46,13 @@ func caCertFile(c *aio.Cluster) (name string, remove func()) {
 // warnOfDefaultUsers warns if other machines can log in with the default credentials.
 func (b banner) warnOfDefaultUsers(w io.Writer) {
 	c := b.Config()
-	if ip, _ := netip.ParseAddr(c.Bind); c.Bind == "localhost" || ip.IsLoopback() || len(c.Users) > 0 && b.SecretKey != defaultRoot {
+	if ip, _ := netip.ParseAddr(c.Bind); c.Bind == "localhost" || ip.IsLoopback() {
+		return
+	}
+	if !b.HasBuiltInKeys() && b.SecretKey != defaultRoot {
 		return
 	}
 	remedy := "set your own credentials with --user, or MINIO_ROOT_USER and MINIO_ROOT_PASSWORD"
-	if c.Dir != "" && !c.Reconfigure {
-		remedy = "see [filter:tempauth] in " + filepath.Join(c.Dir, "etc", "proxy-server.conf")
-	}
 	fmt.Fprintf(w, "apus: warning: anyone who can reach %s can log in, because the default passwords are well known: %s\n", c.Bind, remedy)
 }
 

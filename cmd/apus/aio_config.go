@@ -39,6 +39,9 @@ func (o *aioOptions) resolve(env environment) (err error) {
 	if o.Users, err = readUsers(o.users, env); err != nil {
 		return err
 	}
+	if err := o.checkImpliedRoot(env); err != nil {
+		return err
+	}
 	if err := limitUsers(o.Users, o.userLimits, env); err != nil {
 		return err
 	}

@@ -66,6 +66,23 @@ func readUsers(given []string, env environment) ([]aio.User, error) {
 	return checkUsers("APUS_USERS", append(users, more...))
 }
 
+// checkImpliedRoot keeps APUS_USERS from bringing the default root user back into a directory that has replaced it.
+func (o *aioOptions) checkImpliedRoot(env environment) error {
+	if len(o.users) > 0 || len(o.Users) == 0 {
+		return nil
+	}
+	if o.memory || o.Reconfigure {
+		return nil
+	}
+	if root, _ := readRootUser(env); root != nil { // readUsers has reported any error
+		return nil
+	}
+	if isThere, err := aio.HasBuiltInKeys(o.Dir); isThere || err != nil { // aio.Start creates the cluster, or reports the damage
+		return nil
+	}
+	return fmt.Errorf("APUS_USERS: %s has its own first user, which %s would replace; name it with --user, or MINIO_ROOT_USER and MINIO_ROOT_PASSWORD", o.Dir, defaultRoot)
+}
+
 // limitUsers applies --limit-user and APUS_LIMIT_USERS to users.
 func limitUsers(users []aio.User, given []string, env environment) error {
 	more, _ := env("APUS_LIMIT_USERS")

@@ -80,6 +80,9 @@ func readSettings(opts *config.Section) *settings {
 		opts.Fail("cors_preflight_allow_origin", "must be either * alone or a list of origins")
 	}
 	for _, origin := range s.defaultOrigins {
+		if origin == cors.Loopback {
+			continue
+		}
 		if _, host, _ := strings.Cut(origin, "://"); origin != "*" && (host == "" || strings.Contains(host, "/") || strings.Count(origin, "*") > 1) {
 			opts.Fail("default_cors_origins", "must be * or a list of origins such as https://*.example.com:8443, each without a path and with at most one *")
 		}

@@ -3,6 +3,8 @@ package cors
 import (
 	"maps"
 	"net/http"
+	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -15,7 +17,21 @@ type Default []string
 
 // Includes reports whether d allows origin.
 func (d Default) Includes(origin string) bool {
-	return slices.ContainsFunc(d, func(pattern string) bool { return matchWildcard(pattern, origin) })
+	return slices.ContainsFunc(d, func(pattern string) bool {
+		return matchWildcard(pattern, origin) || pattern == Loopback && isLoopback(origin)
+	})
+}
+
+// Loopback is the item of a Default that stands for the origins on the browser's own machine, with any port.
+const Loopback = "loopback"
+
+func isLoopback(origin string) bool {
+	u, err := url.Parse(origin)
+	if err != nil {
+		return false
+	}
+	ip, _ := netip.ParseAddr(u.Hostname())
+	return ip.IsLoopback() || ip.IsUnspecified() || strings.HasSuffix("."+u.Hostname(), ".localhost")
 }
 
 // Rules returns the rules for a response with header h to origin, or nil if d does not include
