@@ -46,17 +46,18 @@ type Cluster struct {
 	// CACert is the PEM certificate of the CA that signed a generated certificate, or else nil.
 	CACert []byte
 
-	config  Config
-	log     *slog.Logger
-	machine real.Machine
-	shared  daemon.Group
-	spares  host.Spares
-	front   front
-	lab     lab
-	client  http.Client
-	files   []io.Closer // the directory's lock and log
-	done    <-chan struct{}
-	cancel  context.CancelFunc // closes done
+	config    Config
+	log       *slog.Logger
+	machine   real.Machine
+	downloads downloads
+	shared    daemon.Group
+	spares    host.Spares
+	front     front
+	lab       lab
+	client    http.Client
+	files     []io.Closer // the directory's lock and log
+	done      <-chan struct{}
+	cancel    context.CancelFunc // closes done
 
 	building sync.Mutex // guards shared while the concurrent passes of StopNode set its options and build their daemons
 
@@ -80,6 +81,7 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	c := &Cluster{config: cfg, done: running.Done(), cancel: cancel}
 	c.spares.Limit = maxSpares
 	c.machine.Private = netip.MustParseAddr(privateIP)
+	c.shared.Between, c.shared.UploadInUse = c.downloads.watch, c.downloads.inUse
 	c.shared.Front, c.front.started = c.front.wrap, make(chan struct{})
 	c.shared.NewConnGrace = 100 * time.Millisecond // spare connections of clients must not delay Close
 	c.shared.DrainTimeout = cfg.DrainTimeout

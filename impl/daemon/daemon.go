@@ -74,6 +74,7 @@ type buildEnv struct {
 	newConsole     func(ConsoleEnv) (Console, error)                           // may be nil
 	consoleAddress string
 	targetsAccount string
+	uploadInUse    func(uploadID string) bool // may be nil
 }
 
 // Daemon is one configured daemon.
@@ -151,7 +152,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	p := &buildEnv{
 		kind: kind, host: h, filterHost: &all, conf: file, own: own, swift: common, newConnGrace: g.NewConnGrace, drainTimeout: g.DrainTimeout,
 		metrics: o.metrics, events: o.metrics.Section(own, ""), log: h.Log, front: g.Front, between: g.Between, filters: &o.filters, guard: guard,
-		identity: identity, newConsole: g.Console, consoleAddress: g.ConsoleAddress, targetsAccount: g.TargetsAccount,
+		identity: identity, newConsole: g.Console, consoleAddress: g.ConsoleAddress, targetsAccount: g.TargetsAccount, uploadInUse: g.UploadInUse,
 	}
 	p.openRings(swiftDir)
 	if o.prometheus != nil {

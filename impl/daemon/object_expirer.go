@@ -64,6 +64,7 @@ func buildObjectExpirer(p *buildEnv) (worker, error) {
 		})
 	}
 	store, cfg := collector.NewStore(client, p.host.Clock, p.swift.Policies), collector.ReadConfig(p.own)
+	cfg.InUse = p.uploadInUse
 	passes := concurrent{x, versioning.NewCollector(p.host, p.swift, store.Proxy, p.own)}
 	if !x.Dequeues() {
 		return withProxy{background{x}, proxy}, nil

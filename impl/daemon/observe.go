@@ -47,6 +47,8 @@ type Group struct {
 	TargetsAccount string
 	// Between, if not nil, wraps the handler that each filter passes its requests to.
 	Between func(h *host.Host, kind Kind, next web.Handler) web.Handler
+	// UploadInUse, if not nil, keeps the part collector from an upload; see collector.Config.
+	UploadInUse func(uploadID string) bool
 	// ClusterIP and Agent are set on a machine of a managed cluster: its address there, and the source of its agent's metrics.
 	ClusterIP string
 	Agent     prom.AgentFunc

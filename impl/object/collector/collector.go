@@ -75,6 +75,9 @@ type Config struct {
 	Devices        string
 	// Process and Processes divide the uploads among several collectors.
 	Process, Processes int64
+	// InUse, if not nil, reports whether a request is reading the object of an upload, whose parts then
+	// outlast the grace period. Only a cluster in one process can know that.
+	InUse func(uploadID string) bool
 }
 
 // ReadConfig reads the options.
@@ -262,6 +265,9 @@ func (c *Collector) examine(ctx context.Context, finder *multipart.Finder, name 
 		if !found.closed && found.record.State == multipart.Completed { // if its manifest reappears, sweeps skip it and its unused parts
 			hint.Checked = c.host.Clock.Now()
 			return Freed{}, c.store.SaveHint(ctx, hint)
+		}
+		if c.cfg.InUse != nil && c.cfg.InUse(record.ID) {
+			break
 		}
 		freed, err := found.remove(ctx, c.store)
 		if err == nil {
