@@ -17,7 +17,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -25,6 +24,7 @@ import (
 	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/group"
 	"apus/impl/host"
 	"apus/impl/host/memory"
 	"apus/impl/host/real"
@@ -49,13 +49,15 @@ type Cluster struct {
 	config    Config
 	log       *slog.Logger
 	machine   real.Machine
+	hosts     group.Machine // machine, or a wrapper of it
+	drives    driveSet
 	downloads downloads
 	shared    daemon.Group
 	spares    host.Spares
 	front     front
 	lab       lab
 	client    http.Client
-	files     []io.Closer // the directory's lock and log
+	files     []io.Closer // the directories' locks, and the log
 	done      <-chan struct{}
 	cancel    context.CancelFunc // closes done
 
@@ -64,7 +66,7 @@ type Cluster struct {
 	mu        sync.Mutex // serializes starting and stopping, and guards the fields below
 	proxy     *node
 	nodes     []*node
-	listeners sync.WaitGroup // the goroutines of Events
+	listeners sync.WaitGroup // the goroutines of Events and of recoverDrives
 	hasVoters bool           // every node has run establishVoters
 }
 
@@ -80,7 +82,7 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	running, cancel := context.WithCancel(context.Background())
 	c := &Cluster{config: cfg, done: running.Done(), cancel: cancel}
 	c.spares.Limit = maxSpares
-	c.machine.Private = netip.MustParseAddr(privateIP)
+	c.machine.Private, c.hosts = netip.MustParseAddr(privateIP), &c.machine
 	c.shared.Between, c.shared.UploadInUse = c.downloads.watch, c.downloads.inUse
 	c.shared.Front, c.front.started = c.front.wrap, make(chan struct{})
 	c.shared.NewConnGrace = 100 * time.Millisecond // spare connections of clients must not delay Close
@@ -97,6 +99,9 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	close(c.front.started) // also when startup fails, so that no client is left waiting
 	if err != nil {
 		return nil, cmp.Or(c.Close(), ctx.Err(), err) // a daemon's failure explains the others
+	}
+	if c.drives.wasReplaced() {
+		c.listeners.Go(func() { c.recoverDrives(running) })
 	}
 	return c, nil
 }
@@ -122,6 +127,9 @@ func (c *Cluster) start(ctx context.Context) error {
 	if certificate, err = c.setUpTLS(certificate); err != nil {
 		return err
 	}
+	if err := c.placeNodes(ctx); err != nil {
+		return err
+	}
 	c.nodes = make([]*node, c.config.Nodes)
 	for i := range c.nodes {
 		if err := c.launchNode(i); err != nil {
@@ -141,11 +149,14 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.startProxy(ctx, certificate); err != nil {
 		return err
 	}
-	return c.provision(ctx, file)
+	if err := c.provisionOrPostpone(ctx, file); err != nil {
+		return err
+	}
+	return c.shareConfiguration() // the start may have added files
 }
 
 // openStorage creates or opens the cluster's files, and completes c.config.
-func (c *Cluster) openStorage() (err error) {
+func (c *Cluster) openStorage() error {
 	cfg := &c.config
 	if cfg.Dir == "" {
 		cfg.MemoryLimit = cmp.Or(cfg.MemoryLimit, defaultMemory)
@@ -156,18 +167,14 @@ func (c *Cluster) openStorage() (err error) {
 		}
 		return writeLayout(c.front.memory, l)
 	}
-	if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
+	if err := c.openDrives(); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
-		return err
+	secrets, err := cfg.openSecrets()
+	if err == nil && secrets != "" {
+		c.hosts, err = newUnsealedMachine(&c.machine, secrets)
 	}
-	lock, err := lockDir(cfg.Dir)
 	if err != nil {
-		return err
-	}
-	c.files = append(c.files, lock)
-	if err := cfg.openDir(); err != nil {
 		return err
 	}
 	return cfg.saveUsers()

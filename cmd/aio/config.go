@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/daemon"
 	"apus/impl/host/real"
 	"apus/impl/lib/ec"
 	"apus/impl/lib/usertext"
@@ -46,6 +47,8 @@ type Config struct {
 	Port int
 	// Console is the address of the web console, such as "127.0.0.1:0" for a free port. By default there is none.
 	Console string
+	// PublicURL, such as "https://s3.example.com", is the endpoint in the links that the console shares. The default is the console's host with Port.
+	PublicURL string
 	// TLS makes the proxy serve HTTPS, with a certificate generated for loopback, the machine's
 	// name, Bind and Domains. A directory keeps the CA's certificate in etc/ca.crt.
 	TLS bool
@@ -61,6 +64,9 @@ type Config struct {
 	Consistency Consistency
 	// Encrypt encrypts objects at rest, with a random root secret.
 	Encrypt bool
+	// EncryptionKey implies Encrypt, and keeps the root secret in Dir encrypted under this text, which every later start
+	// then needs. An existing directory gains both. Objects that it has stored unencrypted stay so.
+	EncryptionKey string
 
 	// Faults is "mild" (delays), "rough" (errors; one of three attempts succeeds) or the text of a
 	// fault plan, such as "at 0s for 2s kill node1".
@@ -75,6 +81,10 @@ type Config struct {
 	// Dir stores the cluster in a directory instead of in memory, which needs Linux. If it holds a cluster,
 	// the settings that ReadConfig returns, other than Port, must match or be zero.
 	Dir string
+	// Drives are further directories, each on a disk of its own. The replicas of an object go to different ones, and any
+	// of them, also Dir, can be replaced by an empty directory. Every later start needs as many. The default of Nodes is then
+	// one for each directory, and at least 3.
+	Drives []string
 	// Reconfigure makes a cluster in Dir take Users, Region, Domains, CORSOrigins, Bind and Port from
 	// this Config alone, whatever the directory was created with. As in memory, anonymous requests
 	// and lifecycle rules are enabled, and the storage nodes of a new cluster use no ports.
@@ -161,6 +171,8 @@ func (c *Config) validateProxy() error {
 		return invalid("Console", "must be [IP]:PORT, such as :9001; was %q", c.Console)
 	case c.Port != 0 && consolePort == strconv.Itoa(c.Port):
 		return invalid("Console", "must have another port than the proxy, so that stored pages have another origin; both are %d", c.Port)
+	case c.PublicURL != "" && !daemon.IsServerURL(c.PublicURL):
+		return invalid("PublicURL", "must be a URL without a path, such as https://s3.example.com; was %q", c.PublicURL)
 	case !validRegion.MatchString(c.Region):
 		return invalid("Region", "%q cannot be a region%s; use a name such as eu-west-1", c.Region, usertext.Because(c.Region, `[\w-]`))
 	case c.Bind != "" && !ip.IsValid() && !validDomain.MatchString(strings.TrimSuffix(c.Bind, ".")):
@@ -179,6 +191,8 @@ func (c *Config) validateStorage() error {
 	switch {
 	case c.Dir != "" && real.Portable:
 		return &ConfigError{"Dir", errNeedsLinux}
+	case c.Dir == "" && len(c.Drives) > 0:
+		return invalid("Drives", "need Dir as the first of them")
 	case c.Nodes < 0 || c.Nodes == 2 || c.Nodes > maxNodes:
 		return invalid("Nodes", "must be 1 for one replica, or from 3 to %d for three replicas; was %d", maxNodes, c.Nodes)
 	case c.Consistency != "" && c.Consistency != Strong && c.Consistency != Eventual:

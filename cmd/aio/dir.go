@@ -32,7 +32,14 @@ type state struct {
 	Nodes int    `json:"nodes"`
 	// Repairs is true if the nodes' configuration files have sections for the repair daemons.
 	Repairs bool `json:"repairs"`
+	// Format is the format version of the release that created the cluster, or 0 if that is below drivesFormat.
+	Format int `json:"format,omitempty"`
+	// Drives is nil if the cluster has only this directory.
+	Drives *membership `json:"drives,omitempty"`
 }
+
+// drivesFormat is the first format version in which a cluster can have several drives.
+const drivesFormat = 15
 
 // lockDir locks a cluster's directory against other processes until the returned file is
 // closed.
@@ -121,7 +128,7 @@ func (c *Config) createDir(hfs host.FS) error {
 	if err := checkUnused(c.Dir); err != nil {
 		return err
 	}
-	if c.Encrypt && strings.Contains(c.Dir, "\n") { // the keymaster takes it for an indented secret
+	if (c.Encrypt || c.EncryptionKey != "") && strings.Contains(c.Dir, "\n") { // the keymaster takes it for an indented secret
 		return invalid("Dir", `%q cannot hold an encrypted cluster because it contains "\n"; use another directory`, c.Dir)
 	}
 	l, err := c.plan()
@@ -129,7 +136,7 @@ func (c *Config) createDir(hfs host.FS) error {
 		return err
 	}
 	pending := filepath.Join(c.Dir, pendingFile)
-	if err := (state{Bind: c.Bind, Port: c.Port, Nodes: c.Nodes, Repairs: true}).write(pending); err != nil {
+	if err := (state{Bind: c.Bind, Port: c.Port, Nodes: c.Nodes, Repairs: true, Format: drivesFormat}).write(pending); err != nil {
 		return err
 	}
 	// An existing etc is from an interrupted attempt, or was restored since and holds the operator's secrets.
@@ -190,7 +197,7 @@ func (c *Config) checkReuse(old Config) error {
 		return conflict("ErasureCoding", "stores objects as %s fragments", old.ErasureCoding)
 	case c.Consistency != "" && c.Consistency != old.Consistency:
 		return conflict("Consistency", "has %s consistency", old.Consistency)
-	case c.Encrypt && !old.Encrypt:
+	case c.Encrypt && c.EncryptionKey == "" && !old.Encrypt:
 		return conflict("Encrypt", "does not encrypt objects")
 	case c.Reconfigure:
 		return nil

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 
+	"apus/impl/config"
 	"apus/impl/console"
 	"apus/impl/console/operations"
 	"apus/impl/daemon"
@@ -87,6 +88,18 @@ func (c *Cluster) enableConsole(account string) error {
 		return c.guardConsole(pages), err
 	}
 	return nil
+}
+
+// setPublicURL returns the proxy's configuration with c.PublicURL, if that is set.
+func (c *Config) setPublicURL(conf string) string {
+	if c.PublicURL == "" {
+		return conf
+	}
+	edit := sectionEdit{section: "[" + daemon.ConsoleSection + "]", set: []string{"endpoint = " + config.Escape(c.PublicURL)}}
+	if edited, ok := edit.apply(conf); ok {
+		return edited
+	}
+	return conf + "\n" + edit.section + "\n" + edit.set[0] + "\n"
 }
 
 // consoleAddress returns the host and port at which this machine reaches the console.

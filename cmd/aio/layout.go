@@ -34,6 +34,7 @@ func (c *Config) etc(name string) string { return path.Join(c.root(), "etc", nam
 // plan completes c with defaults, and returns the layout of a new cluster.
 func (c *Config) plan() (*layout.Cluster, error) {
 	c.setDefaults()
+	c.Encrypt = c.Encrypt || c.EncryptionKey != ""
 	if _, err := c.faultPlayer(); err != nil { // before the number of nodes is recorded
 		return nil, err
 	}
@@ -90,7 +91,7 @@ func (c *Config) layout() *layout.Cluster {
 		l.Policies[0].Replicas, l.Policies[0].EC = data+parity, &layout.EC{Type: ecType, Data: data, Parity: parity, Segment: policy.DefaultSegment}
 	}
 	if c.Encrypt {
-		l.Keymaster = []string{"encryption_root_secret = " + randomText(base64.StdEncoding.EncodeToString)}
+		l.Keymaster = []string{c.newRootSecret()}
 	}
 	if c.Faults != "" || c.Seed != 0 {
 		l.HashSuffix = fmt.Sprintf("seed%d", c.Seed) // so that the same seed gives the same placement

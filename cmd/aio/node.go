@@ -81,7 +81,7 @@ func (c *Cluster) runPass(i int, kind daemon.Kind, more map[string]string) error
 		return options
 	}
 	c.building.Lock()
-	d, err := g.Add(g.Host(name, name), kind, c.config.etc(name+"/"+string(kind.Home())+".conf"))
+	d, err := g.Add(g.Host(name, name), kind, c.nodeEtc(i)+"/"+string(kind.Home())+".conf")
 	c.building.Unlock()
 	if err != nil {
 		return err
@@ -144,7 +144,7 @@ func (n *node) checkDevices() error {
 
 // newGroup returns an empty group for the daemons of one node.
 func (c *Cluster) newGroup() *group.Group {
-	g := group.New(c.log, &c.machine)
+	g := group.New(c.log, c.hosts)
 	g.Shared, g.Started, g.Overrides = &c.shared, c.front.started, c.config.overrides
 	if c.front.memory != nil {
 		g.Files = c.front.memory
@@ -157,7 +157,7 @@ func (c *Cluster) launchNode(i int) error {
 	g, name := c.newGroup(), nodeName(i)
 	h := g.Host(name, name)
 	h.Spares = &c.spares
-	if err := g.AddNode(h, c.config.etc(name)); err != nil {
+	if err := g.AddNode(h, c.nodeEtc(i)); err != nil {
 		return err
 	}
 	c.setNode(i, c.launch(g))

@@ -92,7 +92,7 @@ func (c *Config) overlay(base host.FS, certificate []byte) (host.FS, error) {
 	if text, err = c.addIAM(text); err != nil {
 		return nil, err
 	}
-	text = c.limitDefaultOrigins(text)
+	text = c.setPublicURL(c.limitDefaultOrigins(text))
 	o := overlayFS{base, memory.New(4*maxSize, real.Clock{})}
 	return o, errors.Join(o.add(conf, []byte(text)), o.add(c.etc(certificateFile), certificate))
 }

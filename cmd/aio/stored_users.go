@@ -41,8 +41,8 @@ func (c *Config) replaceUsers(conf string) (string, bool) {
 	lines := sectionLines(conf, tempauthSection)
 	stored := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !isUserOption(line) })
 	wanted := userOptions(c.tempauthUsers())
-	if c.Reconfigure { // its secrets may be meant to stay off the volume
-		wanted = slices.DeleteFunc(wanted, func(line string) bool { return !slices.Contains(stored, line) })
+	if c.Reconfigure { // a volume gains no secret, and an encrypted one keeps none
+		wanted = slices.DeleteFunc(wanted, func(line string) bool { return c.EncryptionKey != "" || !slices.Contains(stored, line) })
 	}
 	edit := sectionEdit{section: tempauthSection, remove: []string{givenUsersComment}}
 	comment := givenUsersComment
