@@ -33,8 +33,6 @@ type aioOptions struct {
 	// isNew means that a container's directory has no cluster yet, and oneDrive that it names no other.
 	isNew, oneDrive bool
 	inContainer     bool
-	// wantsEncryption means that a container has MinIO's key for encryption.
-	wantsEncryption bool
 }
 
 const defaultAIODir, defaultAIOPort = "apus-aio", 8080
@@ -56,7 +54,8 @@ func aioCommand() *cobra.Command {
 			"S3_BUCKETS name additional buckets. MINIO_REGION, APUS_CONSISTENCY, APUS_TLS, APUS_FAULTS,\n" +
 			"APUS_APPLY and APUS_SEED correspond to those flags. APUS_USERS and APUS_LIMIT_USERS hold\n" +
 			"additional values of --user and --limit-user, separated by spaces, and APUS_TARGETS those\n" +
-			"of --target. MINIO_NOTIFY_WEBHOOK_*, _KAFKA_* and _AMQP_* define further targets. Each\n" +
+			"of --target. MINIO_NOTIFY_WEBHOOK_*, _KAFKA_* and _AMQP_* define further targets.\n" +
+			"MINIO_KMS_SECRET_KEY encrypts objects under that key, which DIR then always needs. Each\n" +
 			"variable can be read from the file that NAME_FILE names, and all from MINIO_CONFIG_ENV_FILE.",
 		Example: "  apus aio\n  apus aio /tmp/swift --port 0 --json\n" +
 			"  apus aio --memory --port 9000 --user minioadmin:minioadmin --bucket test\n" +

@@ -114,6 +114,9 @@ func (b banner) shown(value string) string {
 func (b banner) print(w io.Writer) {
 	c := b.Config()
 	where := fmt.Sprintf("directory  %s (kept when it stops; Ctrl-C or SIGTERM stops it)", c.Dir)
+	for _, dir := range c.Drives {
+		where += "\n             " + dir
+	}
 	if c.Dir == "" {
 		where = fmt.Sprintf("memory     %d MiB, including all replicas or fragments (discarded when it stops)", c.MemoryLimit>>20)
 	}

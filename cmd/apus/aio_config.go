@@ -36,6 +36,9 @@ func (o *aioOptions) resolve(env environment) (err error) {
 	if err := o.resolveStorage(); err != nil {
 		return err
 	}
+	if err := o.resolveEncryptionKey(env); err != nil {
+		return err
+	}
 	if o.Users, err = readUsers(o.users, env); err != nil {
 		return err
 	}
@@ -102,7 +105,7 @@ func (o *aioOptions) resolveStorage() (err error) {
 	case o.memory && o.Dir != "":
 		return fmt.Errorf("--memory stores nothing in %s; omit either the flag or the directory", o.Dir)
 	case o.memory:
-		o.Log, o.Encrypt = os.Stderr, o.Encrypt || o.wantsEncryption && !o.given["encrypt"]
+		o.Log = os.Stderr
 		if o.MemoryLimit, err = parseSize(o.limit); err != nil {
 			return fmt.Errorf("--memory-limit: %w", err)
 		}
@@ -112,20 +115,17 @@ func (o *aioOptions) resolveStorage() (err error) {
 		return errors.New("--memory-limit requires --memory")
 	default:
 		o.Dir = cmp.Or(o.Dir, defaultAIODir)
-		old, err := aio.ReadConfig(o.Dir)
+		old, err := o.readStoredConfig()
 		if errors.Is(err, fs.ErrNotExist) && o.Reconfigure {
 			// As with MinIO, reads must agree after a container was killed during a write.
 			o.Consistency = cmp.Or(o.Consistency, aio.Strong)
-			o.isNew, o.Encrypt = true, o.Encrypt || o.wantsEncryption && !o.given["encrypt"]
+			o.isNew = true
 		}
 		if err != nil {
 			break // aio.Start creates the cluster, or reports the damage
 		}
 		if o.given["encrypt"] && !o.Encrypt && old.Encrypt {
 			return fmt.Errorf("--encrypt=false: the existing cluster in %s encrypts objects; omit the flag or use another directory", o.Dir)
-		}
-		if o.wantsEncryption && !old.Encrypt {
-			warn([]string{"MINIO_KMS_SECRET_KEY is ignored: the existing cluster in " + o.Dir + " does not encrypt objects; use a new directory"})
 		}
 		port = 0 // the directory's own
 	}
@@ -177,6 +177,7 @@ func (o *aioOptions) nameFlag(err error) error {
 		"ErasureCoding": "--erasure-coding " + o.ErasureCoding, "Consistency": "--consistency " + string(o.Consistency),
 		"Encrypt": "--encrypt=true", "Region": "--region " + o.Region, "Faults": "--faults " + o.faults, "Users": "--user",
 		"Console": "--console-address", "Domains": "--domain", "CORSOrigins": "--cors-origin", "CertFile": "--tls-cert", "KeyFile": "--tls-key",
+		"EncryptionKey": kmsVariable, "Drives": "the drives", "PublicURL": "MINIO_SERVER_URL",
 	}
 	if bad.Field == "Apply" { // the error names the file
 		return usageError{bad.Err}

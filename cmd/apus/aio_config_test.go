@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -52,15 +53,40 @@ func TestResolveNodes(t *testing.T) {
 	}
 }
 
-// MinIO's key turns encryption on only for a new cluster, so that an existing one still starts.
-func TestResolveEncryption(t *testing.T) {
+// An existing cluster may have been created with a key in any form.
+func TestResolveEncryptionKey(t *testing.T) {
 	fresh, existing := aio.Config{Dir: t.TempDir(), Reconfigure: true}, aio.Config{Dir: t.TempDir(), Reconfigure: true}
 	require.NoError(t, aiotest.Start(t, existing).Close())
-	for i, o := range []aioOptions{{Config: existing}, {Config: fresh}, {memory: true, limit: "1GiB"}} {
-		o.wantsEncryption = true
-		require.NoError(t, o.resolve(variables(nil)))
-		require.Equal(t, i > 0, o.Encrypt)
+	valid := "my-key:" + base64.StdEncoding.EncodeToString(make([]byte, 32))
+	for name, tt := range map[string]struct {
+		options  aioOptions
+		key, err string
+	}{
+		"new":               {aioOptions{Config: fresh}, valid, ""},
+		"new, short key":    {aioOptions{Config: fresh}, "my-key:c2VjcmV0", "must be NAME:KEY"},
+		"memory":            {aioOptions{memory: true, limit: "1GiB"}, "secret", "must be NAME:KEY"},
+		"existing":          {aioOptions{Config: existing}, "secret", ""},
+		"on a second drive": {aioOptions{Dir: fresh.Dir, Drives: []string{existing.Dir}}, "secret", ""},
+		"switched off":      {aioOptions{Config: fresh, given: map[string]bool{"encrypt": true}}, valid, "contradicts"},
+	} {
+		err := tt.options.resolve(variables(map[string]string{kmsVariable: tt.key}))
+		if tt.err != "" {
+			require.ErrorContains(t, err, tt.err, name)
+			require.NotContains(t, err.Error(), tt.key, name)
+			continue
+		}
+		require.NoError(t, err, name)
+		require.Equal(t, tt.key, tt.options.EncryptionKey, name)
 	}
+}
+
+func TestFurtherUsersKeepTheFirst(t *testing.T) {
+	existing := aio.Config{Dir: t.TempDir(), Nodes: 1, Users: []aio.User{{AccessKey: "me", SecretKey: "secret"}}}
+	require.NoError(t, aiotest.Start(t, existing).Close())
+	env := variables(map[string]string{"APUS_USERS": "app:secret"})
+	require.ErrorContains(t, (&aioOptions{Dir: existing.Dir}).resolve(env), "has its own first user")
+	require.NoError(t, (&aioOptions{Dir: existing.Dir, users: []string{"me:secret"}}).resolve(env))
+	require.NoError(t, (&aioOptions{Dir: t.TempDir()}).resolve(env))
 }
 
 func TestResolveTargets(t *testing.T) {

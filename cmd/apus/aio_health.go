@@ -21,14 +21,14 @@ func (o *aioOptions) checkHealth(ctx context.Context) (err error) {
 		c, err = aio.ReadConfig(o.Dir)
 	}
 	if err == nil {
-		_, err = findServer(ctx, strconv.Itoa(cmp.Or(c.Port, defaultAIOPort)))
+		_, err = findServer(ctx, "127.0.0.1:"+strconv.Itoa(cmp.Or(c.Port, defaultAIOPort)))
 	}
 	return err
 }
 
-// findServer returns the URL of the healthy server on a port of loopback. The health check of a container
+// findServer returns the URL of the healthy server at a host and port. The health check of a container
 // does not get the cluster's flags, so it tries HTTP and HTTPS.
-func findServer(ctx context.Context, port string) (string, error) {
+func findServer(ctx context.Context, address string) (string, error) {
 	const timeout = 4 * time.Second
 	ctx, stop := context.WithTimeout(ctx, timeout)
 	defer stop()
@@ -36,7 +36,7 @@ func findServer(ctx context.Context, port string) (string, error) {
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	var errs []error
 	for _, scheme := range []string{"http", "https"} {
-		url := scheme + "://127.0.0.1:" + port
+		url := scheme + "://" + address
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/healthcheck", nil)
 		if err != nil {
 			return "", err
@@ -50,7 +50,7 @@ func findServer(ctx context.Context, port string) (string, error) {
 			continue
 		}
 		if resp.StatusCode != http.StatusOK {
-			err = fmt.Errorf("port %s responded with %s", port, resp.Status)
+			err = fmt.Errorf("%s responded with %s", address, resp.Status)
 		}
 		return url, errors.Join(err, resp.Body.Close())
 	}

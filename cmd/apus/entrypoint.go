@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -20,7 +21,7 @@ import (
 	"apus/cmd/version"
 )
 
-// portFile tells the health check of the container which port the proxy has. Every user can write
+// portFile tells the health check of the container where the proxy listens, as PORT or HOST:PORT. Every user can write
 // to its directory, even if the root file system is read-only.
 const portFile = "/dev/shm/apus-port"
 
@@ -35,7 +36,7 @@ func entrypointCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case slices.Equal(args, []string{"--healthy"}):
-				_, err := findServer(cmd.Context(), containerPort())
+				_, err := findServer(cmd.Context(), containerAddress())
 				return err
 			case len(args) > 0 && args[0] == "mc":
 				return runMC(cmd.Context(), args[1:])
@@ -45,15 +46,18 @@ func entrypointCommand() *cobra.Command {
 	}
 }
 
-// containerPort returns the port of this container's server.
-func containerPort() string {
-	port, _ := os.ReadFile(portFile) // it exists only for another port
-	return cmp.Or(string(port), entrypoint.DefaultPort)
+// containerAddress returns the host and port of this container's server.
+func containerAddress() string {
+	address, _ := os.ReadFile(portFile) // it exists only for another address
+	if bytes.ContainsRune(address, ':') {
+		return string(address)
+	}
+	return "127.0.0.1:" + cmp.Or(string(address), entrypoint.DefaultPort)
 }
 
 func runMC(ctx context.Context, args []string) error {
 	local := func(ctx context.Context) (a mc.Alias, err error) {
-		if a.URL, err = findServer(ctx, containerPort()); err != nil {
+		if a.URL, err = findServer(ctx, containerAddress()); err != nil {
 			return a, err
 		}
 		a.AccessKey, a.SecretKey = entrypoint.RootUser(thisProcess(nil))
@@ -71,8 +75,8 @@ func runEntrypoint(ctx context.Context, args []string) error {
 	if err != nil {
 		return usageError{err}
 	}
-	if command.Port != entrypoint.DefaultPort {
-		if err := os.WriteFile(portFile, []byte(command.Port), 0o644); err != nil {
+	if command.Address != entrypoint.DefaultPort {
+		if err := os.WriteFile(portFile, []byte(command.Address), 0o644); err != nil {
 			command.Warnings = append(command.Warnings, "the image's health check will use the default port: "+err.Error())
 		}
 	}
@@ -88,8 +92,8 @@ func runEntrypoint(ctx context.Context, args []string) error {
 // runTranslated is like apus aio, but the container's settings replace those that a directory has
 // from earlier runs, and the log goes to standard error.
 func runTranslated(ctx context.Context, command entrypoint.Command) error {
-	o := aioOptions{Dir: command.Dir, Reconfigure: command.Dir != "", Log: os.Stderr, given: map[string]bool{}, oneDrive: command.Drives == 1, inContainer: true}
-	o.wantsEncryption = command.Encrypts
+	o := aioOptions{Dir: command.Dir, Reconfigure: command.Dir != "", Log: os.Stderr, given: map[string]bool{}, inContainer: true}
+	o.Drives, o.oneDrive, o.PublicURL = command.Drives, len(command.Drives) == 0, command.PublicURL
 	cmd := &cobra.Command{
 		Use: "aio [server DIR]", Version: version.String(), Args: cobra.NoArgs, SilenceUsage: true, SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {

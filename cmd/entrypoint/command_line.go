@@ -10,21 +10,21 @@ import (
 
 const usage = "use server [--address :PORT] [--console-address :PORT] [--certs-dir DIR] DIR"
 
-// The flags of minio server that have no effect, with and without a value.
+// The flags of minio server that apus lacks, with and without a value.
 var (
-	ignoredFlags = []string{
+	otherFlags = []string{
 		"config", "conn-user-timeout", "crossdomain-xml", "dns-cache-ttl", "ftp", "idle-timeout", "interface",
 		"listeners", "log-dir", "log-prefix", "log-size", "max-idle-conns-per-host", "memlimit", "read-header-timeout",
 		"recv-buf-size", "send-buf-size", "sftp", "shutdown-timeout",
 	}
-	ignoredSwitches = []string{"anonymous", "compat", "json", "log-compress", "no-compat", "quiet"}
+	otherSwitches = []string{"anonymous", "compat", "json", "log-compress", "no-compat", "quiet"}
 )
 
 // commandLine is a parsed invocation of minio server.
 type commandLine struct {
 	address, consoleAddress, certsDir, configDir string
 	drives                                       []string
-	ignored                                      []string // the flags that have no effect, each once
+	others                                       []string // the flags that apus lacks, each once
 }
 
 // isMinIOCommand reports whether args have a command, which the flags of apus aio never have.
@@ -50,8 +50,8 @@ func parseCommandLine(args []string) (line commandLine, err error) {
 		}
 		name, value, hasValue := strings.Cut(strings.TrimLeft(args[0], "-"), "=")
 		switch {
-		case slices.Contains(ignoredSwitches, name):
-		case values[name] == nil && !slices.Contains(ignoredFlags, name):
+		case slices.Contains(otherSwitches, name):
+		case values[name] == nil && !slices.Contains(otherFlags, name):
 			return line, fmt.Errorf("unknown flag --%s; %s", name, usage)
 		case !hasValue && len(args) == 1:
 			return line, fmt.Errorf("--%s needs a value", name)
@@ -60,8 +60,8 @@ func parseCommandLine(args []string) (line commandLine, err error) {
 		}
 		if values[name] != nil {
 			*values[name] = value
-		} else if !slices.Contains(line.ignored, "--"+name) {
-			line.ignored = append(line.ignored, "--"+name)
+		} else if !slices.Contains(line.others, name) {
+			line.others = append(line.others, name)
 		}
 	}
 	if len(words) == 0 {

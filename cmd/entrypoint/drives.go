@@ -1,6 +1,7 @@
 package entrypoint
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,7 +16,7 @@ import (
 )
 
 const (
-	// clusterDir is the cluster's directory within the first drive. No bucket can have this name.
+	// clusterDir is the cluster's directory within each drive. No bucket can have this name.
 	clusterDir = ".apus"
 	// minioDir is the directory that MinIO creates on each of its drives.
 	minioDir = ".minio.sys"
@@ -30,7 +31,7 @@ var (
 	bucketName     = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 )
 
-// storeIn puts the cluster on the first drive, unless that would hide the data of any. overridden has the
+// storeIn puts the cluster on the drives, unless that would hide the data of any. overridden has the
 // drives on the command line, if a variable replaces them.
 func (t *translation) storeIn(patterns, overridden []string) (err error) {
 	var drives []string
@@ -48,18 +49,23 @@ func (t *translation) storeIn(patterns, overridden []string) (err error) {
 				"Use an empty directory or a new volume, and copy the objects through the S3 API, for example with rclone sync", dir, minioDir)
 		}
 	}
-	named := slices.Clone(drives)
+	drives = t.withoutDuplicates(drives)
+	var replaced []string
 	for _, pattern := range overridden {
 		more, _ := appendDrives(nil, pattern) // an invalid one has no data
-		named = append(named, more...)
+		replaced = append(replaced, more...)
 	}
-	if err := t.checkOtherStores(named); err != nil {
+	if err := t.checkOtherStores(drives, replaced); err != nil {
 		return err
 	}
-	if len(drives) > 1 {
-		t.warn("all data is kept in %s, the first of %d drives", drives[0], len(drives))
+	used, err := t.lastingDrives(drives)
+	if err != nil {
+		return err
 	}
-	t.out.Dir, t.out.Drives, t.out.UsesFiles = path.Join(drives[0], clusterDir), len(drives), true
+	t.out.Dir, t.out.UsesFiles = path.Join(used[0], clusterDir), true
+	for _, drive := range used[1:] {
+		t.out.Drives = append(t.out.Drives, path.Join(drive, clusterDir))
+	}
 	err = t.addBuckets(drives[0])
 	for _, drive := range drives[1:] {
 		if err := t.addBuckets(drive); err != nil {
@@ -69,11 +75,53 @@ func (t *translation) storeIn(patterns, overridden []string) (err error) {
 	return err
 }
 
-// checkOtherStores refuses to create a store on the first drive if any drive has another, which would appear to
-// be lost. If the first drive has its store already, it only warns.
-func (t *translation) checkOtherStores(drives []string) error {
-	isNew := !t.exists(path.Join(drives[0], clusterDir, stateFile))
+func (t *translation) withoutDuplicates(drives []string) (unique []string) {
 	for _, dir := range drives {
+		if !slices.ContainsFunc(unique, func(other string) bool { return t.inRoot(other) == t.inRoot(dir) }) {
+			unique = append(unique, dir)
+		}
+	}
+	return unique
+}
+
+// lastingDrives refuses to mix volumes with directories of the container itself, whose replicas would vanish with it.
+// A store that is on its first drive alone stays there.
+func (t *translation) lastingDrives(drives []string) ([]string, error) {
+	isOnVolume := func(dir string) bool { return t.onVolume(path.Join("/", t.inRoot(dir))) }
+	i := slices.IndexFunc(drives, func(dir string) bool { return !isOnVolume(dir) })
+	if i < 0 || !slices.ContainsFunc(drives, isOnVolume) || !t.hasLayeredRoot() {
+		return drives, nil
+	}
+	err := fmt.Errorf("the drive %s is not on a volume, so its replicas would be lost with the container; give each drive a volume", drives[i])
+	if !t.hasStore(drives[0]) || t.isSpread(drives[0]) {
+		return nil, err
+	}
+	t.warn("all data is kept in %s: %v", drives[0], err)
+	return drives[:1], nil
+}
+
+func (t *translation) hasStore(drive string) bool {
+	return t.exists(path.Join(drive, clusterDir, stateFile))
+}
+
+// isSpread reports whether a drive belongs to a store that has several. apus aio checks that they fit together.
+func (t *translation) isSpread(drive string) bool {
+	var state struct {
+		Drives any `json:"drives"`
+	}
+	text, _ := t.readText(path.Join(drive, clusterDir, stateFile)) // apus aio reports an error
+	return json.Unmarshal([]byte(text), &state) == nil && state.Drives != nil
+}
+
+// checkOtherStores refuses to create a store if any drive has another, which would appear to
+// be lost. If the drives have their store already, it only warns.
+func (t *translation) checkOtherStores(drives, replaced []string) error {
+	isSpread := slices.ContainsFunc(drives, t.isSpread)
+	isNew := !isSpread && !t.hasStore(drives[0])
+	for _, dir := range slices.Concat(drives, replaced) {
+		if isSpread && slices.Contains(drives, dir) {
+			continue
+		}
 		switch err := t.findUnservedStore(dir, drives[0]); {
 		case err == nil:
 		case isNew:
@@ -95,7 +143,7 @@ func (t *translation) findUnservedStore(drive, first string) error {
 	}
 	switch entries, err := fs.ReadDir(t.in.Root, t.inRoot(path.Join(drive, clusterDir))); {
 	case len(entries) > 0:
-		return fmt.Errorf("%s holds a store (it contains %s), but only the first drive, %s, is served; name %[1]s first, or leave it out", drive, clusterDir, first)
+		return fmt.Errorf("%s holds a store (it contains %s), which %s is no part of; name %[1]s first, or leave it out", drive, clusterDir, first)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("cannot tell whether %s holds a store (%w); make it readable, or leave it out", drive, err)
 	}
@@ -153,11 +201,27 @@ func (t *translation) addBuckets(drive string) error {
 
 // onVolume reports whether dir, or a parent other than the root, is a mount point.
 func (t *translation) onVolume(dir string) bool {
-	mounts, _ := fs.ReadFile(t.in.Root, "proc/self/mounts") // without it, no volume is known
-	for line := range strings.Lines(string(mounts)) {
-		if fields := strings.Fields(line); len(fields) > 1 && strings.HasPrefix(dir+"/", fields[1]+"/") {
+	for mountPoint := range t.mounts() {
+		if strings.HasPrefix(dir+"/", mountPoint+"/") {
 			return true
 		}
 	}
 	return false
+}
+
+// hasLayeredRoot reports whether the root file system is of a type that engines use for a container's own files.
+func (t *translation) hasLayeredRoot() bool {
+	return slices.Contains([]string{"overlay", "fuse.fuse-overlayfs", "aufs", "btrfs", "zfs"}, t.mounts()["/"])
+}
+
+// mounts returns the types of the file systems by mount point.
+func (t *translation) mounts() map[string]string {
+	types := map[string]string{}
+	table, _ := fs.ReadFile(t.in.Root, "proc/self/mounts") // without it, no volume is known
+	for line := range strings.Lines(string(table)) {
+		if fields := strings.Fields(line); len(fields) > 2 {
+			types[strings.ReplaceAll(fields[1], `\040`, " ")] = fields[2]
+		}
+	}
+	return types
 }

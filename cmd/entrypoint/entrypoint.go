@@ -1,5 +1,6 @@
 // Package entrypoint translates the command line and the environment of a MinIO container into
-// those of apus aio. It reads files through an fs.FS and changes nothing.
+// those of apus aio. It reads files through an fs.FS and changes nothing. A setting of MinIO takes effect, is
+// refused, or cannot matter; settings.go decides between the last two.
 //
 // There are two forms of the command line. "[minio] server [FLAGS] DIR…" is that of MinIO's image.
 // Anything else is a list of flags for apus aio, and the variables of Bitnami's image apply.
@@ -7,6 +8,7 @@ package entrypoint
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -34,13 +36,13 @@ type Container struct {
 // Command is an invocation of apus aio.
 type Command struct {
 	Dir       string   // empty for a cluster in memory
-	Drives    int      // the number of directories that were named, of which Dir is in the first
+	Drives    []string // the directories on further drives
 	Args      []string // the flags
 	Env       map[string]string
 	Targets   []aio.Target // in addition to those of the flags
-	Port      string
+	Address   string       // where a health check finds the proxy: PORT on loopback, or HOST:PORT
+	PublicURL string
 	UsesFiles bool     // whether it needs the container user's access to a directory or a private key
-	Encrypts  bool     // whether a new cluster encrypts objects
 	Warnings  []string // one for each setting that has no effect
 }
 
@@ -66,6 +68,7 @@ type translation struct {
 	out Command
 	// certsDir is MinIO's certificate directory, or empty.
 	certsDir string
+	port     string // of the proxy
 }
 
 func newTranslation(c Container) *translation {
@@ -84,7 +87,9 @@ func ReadEnvironment(c Container) (Command, error) {
 	if err := t.readTargets(); err != nil {
 		return Command{}, err
 	}
-	t.warnOfUnusedVariables()
+	for _, name := range t.unusedVariables() {
+		t.warn("%s is ignored: apus aio has no such setting", name)
+	}
 	return t.out, nil
 }
 
@@ -106,8 +111,8 @@ func Translate(c Container) (Command, error) {
 	}
 	// As in MinIO, an empty variable is not set.
 	maps.DeleteFunc(t.out.Env, func(name, value string) bool { return strings.HasPrefix(name, "MINIO_") && value == "" })
-	if t.out.Env["MINIO_DISTRIBUTED_MODE_ENABLED"] == "yes" {
-		return Command{}, fmt.Errorf("MINIO_DISTRIBUTED_MODE_ENABLED=yes: %w", errDistributed)
+	if err := t.checkSpellingOfCredentials(); err != nil {
+		return Command{}, err
 	}
 	translate := t.withoutCommand
 	if isMinIOCommand(c.Args) {
@@ -119,13 +124,13 @@ func Translate(c Container) (Command, error) {
 	if err := t.readTargets(); err != nil {
 		return Command{}, err
 	}
-	if t.out.Encrypts = t.take("MINIO_KMS_SECRET_KEY") != ""; t.out.Encrypts && t.out.Dir != "" {
-		t.warn("MINIO_KMS_SECRET_KEY turns encryption on, but its value is not used: the key is in %s, so protect that file", path.Join(t.out.Dir, "etc/keymaster.conf"))
-	}
+	t.out.PublicURL = t.take("MINIO_SERVER_URL")
 	t.out.UsesFiles = t.out.UsesFiles || t.out.Env["APUS_APPLY"] != ""
 	t.addList("--domain", "MINIO_DOMAIN")
 	t.addList("--cors-origin", "MINIO_API_CORS_ALLOW_ORIGIN")
-	t.warnOfUnusedVariables()
+	if err := errors.Join(t.checkParity(), t.checkAutoEncryption(), t.judgeVariables()); err != nil {
+		return Command{}, err
+	}
 	return t.out, nil
 }
 
@@ -135,50 +140,74 @@ func (t *translation) server() error {
 	if err != nil {
 		return err
 	}
-	for _, name := range line.ignored {
-		t.warnIgnored(name)
+	for _, name := range line.others {
+		if err := t.judgeFlag(name); err != nil {
+			return err
+		}
 	}
 	var overridden []string
-	if volumes := cmp.Or(t.take("MINIO_ARGS"), t.take("MINIO_VOLUMES"), t.take("MINIO_ENDPOINTS")); volumes != "" {
-		line.drives, overridden = strings.Fields(volumes), line.drives
+	if volumes := t.takeVolumes(); volumes != nil {
+		line.drives, overridden = volumes, line.drives
 	}
 	if err := t.storeIn(line.drives, overridden); err != nil {
 		return err
 	}
 	home := cmp.Or(line.configDir, path.Join(t.out.Env["HOME"], ".minio"))
 	t.certsDir = cmp.Or(line.certsDir, path.Join(home, "certs"))
-	if !t.useCertificate(t.certsDir) && line.certsDir != "" {
+	requiresTLS, err := t.takeScheme()
+	if err != nil {
+		return err
+	}
+	hasTLS, err := t.useCertificate(requiresTLS)
+	if err != nil {
+		return err
+	}
+	if !hasTLS && line.certsDir != "" {
 		t.warn("--certs-dir %s has no %s and %s, so it does not enable TLS", line.certsDir, certFile, keyFile)
 	}
 	if !t.hasCredentials() {
 		t.out.Env["MINIO_ROOT_USER"], t.out.Env["MINIO_ROOT_PASSWORD"] = "minioadmin", "minioadmin"
 	}
-	err = t.listenOn(cmp.Or(line.address, t.take("MINIO_ADDRESS"), ":"+DefaultPort))
-	t.serveConsole(cmp.Or(line.consoleAddress, t.take("MINIO_CONSOLE_ADDRESS")))
-	return err
+	if err := t.listenOn(cmp.Or(line.address, t.take("MINIO_ADDRESS"), ":"+DefaultPort)); err != nil {
+		return err
+	}
+	return t.serveConsole(cmp.Or(line.consoleAddress, t.take("MINIO_CONSOLE_ADDRESS")))
 }
 
-// withoutCommand translates the settings of Bitnami's image, and appends the given flags. The
-// cluster is in memory unless Bitnami's data directory is named or is on a volume.
+// takeVolumes returns the drives that a variable names, or nil.
+func (t *translation) takeVolumes() []string {
+	volumes := strings.Fields(cmp.Or(t.take("MINIO_ARGS"), t.take("MINIO_VOLUMES"), t.take("MINIO_ENDPOINTS")))
+	if len(volumes) == 0 {
+		return nil
+	}
+	return volumes
+}
+
+// withoutCommand translates the settings of Bitnami's image, and appends the given flags.
 func (t *translation) withoutCommand() error {
-	const dataDir, certsDir = "/bitnami/minio/data", "/certs"
-	t.certsDir = certsDir
-	inMemory := slices.ContainsFunc(t.in.Args, func(arg string) bool { return strings.HasPrefix(arg, "--memory") })
-	if !inMemory && (t.out.Env["MINIO_DATA_DIR"] != "" || t.onVolume(dataDir)) {
-		if err := t.storeIn([]string{cmp.Or(t.take("MINIO_DATA_DIR"), dataDir)}, nil); err != nil {
-			return err
-		}
-	} else {
+	if drives := t.impliedDrives(); drives == nil {
 		t.add("--memory")
-		if t.onVolume("/data") {
-			t.warn(`data is kept in memory, not in the volume /data; to use the volume, give the command "server /data"`)
-		}
+	} else if err := t.storeIn(drives, nil); err != nil {
+		return err
 	}
-	if strings.EqualFold(t.take("MINIO_SCHEME"), "https") && !t.useCertificate(certsDir) {
-		return fmt.Errorf("MINIO_SCHEME is https, but %s has no %s and %s; mount them, or set APUS_TLS=true instead", certsDir, certFile, keyFile)
+	t.certsDir = "/certs"
+	requiresTLS, err := t.takeScheme()
+	if requiresTLS {
+		_, err = t.useCertificate(true)
 	}
-	err := t.listenOn(":" + cmp.Or(t.take("MINIO_API_PORT_NUMBER"), DefaultPort))
-	t.serveConsole(cmp.Or(t.take("MINIO_CONSOLE_ADDRESS"), strings.TrimSuffix(":"+t.take("MINIO_CONSOLE_PORT_NUMBER"), ":")))
+	if err != nil {
+		return err
+	}
+	address := ":" + DefaultPort
+	if port := t.take("MINIO_API_PORT_NUMBER"); port != "" {
+		address = ":" + port
+	} else if named := t.take("MINIO_ADDRESS"); named != "" {
+		address = named
+	}
+	if err := t.listenOn(address); err != nil {
+		return err
+	}
+	err = t.serveConsole(cmp.Or(t.take("MINIO_CONSOLE_ADDRESS"), strings.TrimSuffix(":"+t.take("MINIO_CONSOLE_PORT_NUMBER"), ":")))
 	t.add(t.in.Args...)
 	t.out.UsesFiles = t.out.UsesFiles || slices.ContainsFunc(t.in.Args, func(arg string) bool {
 		return strings.HasPrefix(arg, "--tls-key") || strings.HasPrefix(arg, "--apply")
@@ -186,63 +215,74 @@ func (t *translation) withoutCommand() error {
 	return err
 }
 
-// listenOn sets the proxy's address. It always includes loopback, which health checks use.
+// impliedDrives returns the drives of a container without a command, or nil for a cluster in memory.
+func (t *translation) impliedDrives() []string {
+	const bitnamiDir, minioDir = "/bitnami/minio/data", "/data"
+	switch {
+	case slices.ContainsFunc(t.in.Args, func(arg string) bool { return strings.HasPrefix(arg, "--memory") }):
+		return nil
+	case t.out.Env["MINIO_DATA_DIR"] != "":
+		return []string{t.take("MINIO_DATA_DIR")}
+	case t.onVolume(bitnamiDir):
+		return []string{bitnamiDir}
+	}
+	if volumes := t.takeVolumes(); volumes != nil || !t.onVolume(minioDir) {
+		return volumes
+	}
+	return []string{minioDir}
+}
+
+// listenOn sets the proxy's address.
 func (t *translation) listenOn(address string) error {
-	host, port, err := net.SplitHostPort(address)
-	if n, portErr := strconv.ParseUint(port, 10, 16); err != nil || portErr != nil || n == 0 {
+	host, port, ok := splitAddress(address)
+	if !ok || port == "0" {
 		return fmt.Errorf("cannot listen on %q: use [HOST]:PORT with a port from 1 to 65535, such as :9000", address)
 	}
-	bind := "0.0.0.0"
-	switch ip, _ := netip.ParseAddr(host); {
-	case host == "localhost" || ip.IsLoopback():
-		bind = "127.0.0.1"
-	case host != "" && !ip.IsUnspecified():
-		t.warn("the host in %s is ignored: apus listens on all addresses of the container", address)
+	t.port, t.out.Address = port, port
+	if host != allAddresses && host != loopback {
+		t.out.Address = net.JoinHostPort(host, port)
 	}
-	t.out.Port = port
-	t.add("--bind", bind, "--port", port)
+	t.add("--bind", host, "--port", port)
 	return nil
 }
 
-// serveConsole enables the console, unless its address is empty or MINIO_BROWSER is off. An address that cannot be used
-// only causes a warning, because the store works without it.
-func (t *translation) serveConsole(address string) {
-	host, port, _ := net.SplitHostPort(address)
-	_, err := strconv.ParseUint(port, 10, 16)
+const allAddresses, loopback = "0.0.0.0", "127.0.0.1"
+
+// splitAddress parses [HOST]:PORT.
+func splitAddress(address string) (host, port string, ok bool) {
+	host, port, err := net.SplitHostPort(address)
+	number, portErr := strconv.ParseUint(port, 10, 16)
 	switch ip, _ := netip.ParseAddr(host); {
-	case strings.EqualFold(t.take("MINIO_BROWSER"), "off") || address == "":
-	case err != nil || port == t.out.Port:
-		t.warn("the console's address %q is ignored: use [HOST]:PORT with a port of its own, such as :9001", address)
 	case host == "localhost" || ip.IsLoopback():
-		t.add("--console-address", "127.0.0.1:"+port)
-	default:
-		t.add("--console-address", "0.0.0.0:"+port)
+		host = loopback
+	case host == "" || ip.IsUnspecified():
+		host = allAddresses
 	}
+	return host, strconv.FormatUint(number, 10), err == nil && portErr == nil
 }
 
-// The files in MinIO's certificate directory.
-const certFile, keyFile = "public.crt", "private.key"
-
-// useCertificate enables TLS if dir has a certificate and its key, and reports whether it has.
-func (t *translation) useCertificate(dir string) bool {
-	cert, key := path.Join(dir, certFile), path.Join(dir, keyFile)
-	if !t.exists(cert) || !t.exists(key) {
-		return false
+// serveConsole enables the console, unless its address is empty or MINIO_BROWSER is off.
+func (t *translation) serveConsole(address string) error {
+	browser := cmp.Or(t.take("MINIO_BROWSER"), "on")
+	isOn, ok := parseSwitch(browser)
+	if !ok {
+		return fmt.Errorf("MINIO_BROWSER should be on or off; was %q", browser)
 	}
-	t.out.UsesFiles = true
-	t.add("--tls-cert", cert, "--tls-key", key)
-	return true
+	if !isOn || address == "" {
+		return nil
+	}
+	host, port, ok := splitAddress(address)
+	if !ok || port == t.port {
+		return fmt.Errorf("the console cannot listen on %q: use [HOST]:PORT with a port of its own, such as :9001", address)
+	}
+	t.add("--console-address", net.JoinHostPort(host, port))
+	return nil
 }
 
 func (t *translation) add(args ...string) { t.out.Args = append(t.out.Args, args...) }
 
 func (t *translation) warn(format string, args ...any) {
 	t.out.Warnings = append(t.out.Warnings, fmt.Sprintf(format, args...))
-}
-
-// warnIgnored warns of a flag or a variable. It omits the value, which may be secret.
-func (t *translation) warnIgnored(name string) {
-	t.warn("%s is ignored: apus has no such setting", name)
 }
 
 // inRoot converts a file name of the container to a name in its Root.

@@ -1,6 +1,7 @@
 package entrypoint_test
 
 import (
+	"fmt"
 	"io/fs"
 	"strings"
 	"testing"
@@ -50,23 +51,23 @@ func TestTranslate(t *testing.T) {
 	}{
 		"no arguments":     {want: memory},
 		"flags of aio":     {args: "--json --bucket server", want: memory + " --json --bucket server"},
-		"unused volume":    {files: volume("/data"), want: memory, warnings: "memory"},
+		"volume":           {files: volume("/data"), want: disk},
+		"unused volume":    {args: "--memory", files: volume("/data"), want: memory + " --memory"},
+		"no command":       {env: "MINIO_VOLUMES=/data MINIO_ADDRESS=:81", want: "/data/.apus --bind 0.0.0.0 --port 81"},
 		"server":           {args: "server /data", want: disk},
 		"program name":     {args: "/usr/bin/minio server /data/", want: disk},
-		"ignored flags":    {args: "--quiet server --ftp a=b --ftp=c /data -console-address :9001", want: disk + " --console-address 0.0.0.0:9001", warnings: "--quiet --ftp"},
-		"encryption":       {args: "server /data", env: "MINIO_KMS_SECRET_KEY=name:secret", want: disk, warnings: "keymaster.conf"},
-		"no console":       {args: "server /data --console-address :9001", env: "MINIO_BROWSER=off", want: disk},
-		"console's port":   {args: "server /data", env: "MINIO_CONSOLE_ADDRESS=:9000", want: disk, warnings: "console"},
+		"ignored flags":    {args: "--quiet server --listeners 2 --listeners=3 /data -console-address :9001", want: disk + " --console-address 0.0.0.0:9001", warnings: "--quiet --listeners"},
+		"no console":       {args: "server /data --console-address :9001", env: "MINIO_BROWSER=false", want: disk},
 		"address":          {args: "server --address=[::]:80 /data", env: "MINIO_ADDRESS=:81", want: "/data/.apus --bind 0.0.0.0 --port 80"},
 		"loopback":         {args: "server /data", env: "MINIO_ADDRESS=localhost:81", want: "/data/.apus --bind 127.0.0.1 --port 81"},
-		"host name":        {args: "server /data --address s3:9000", want: disk, warnings: "s3:9000"},
-		"drives":           {args: "server /d{08...10}/{1...2} /e", want: "/d08/1/.apus" + listen, warnings: "7"},
+		"host name":        {args: "server /data --address s3:9000 --console-address s3:1", want: "/data/.apus --bind s3 --port 9000 --console-address s3:1"},
+		"drives":           {args: "server /d{08...10}/{1...2} /e", want: "/d08/1/.apus" + listen},
 		"drives by name":   {args: "server /other", env: "MINIO_VOLUMES=/data", want: disk},
 		"no certificate":   {args: "server /data --certs-dir /c", want: disk, warnings: "TLS"},
 		"certificate":      {args: "-S /c server /d", files: certificate("c"), want: "/d/.apus --tls-cert /c/public.crt --tls-key /c/private.key" + listen},
 		"lists":            {env: "MINIO_DOMAIN=a,b MINIO_API_CORS_ALLOW_ORIGIN=*", want: memory + " --domain a --domain b --cors-origin *"},
 		"list in a file":   {env: "MINIO_DOMAIN_FILE=/f", files: files{"f": "a\nb\n"}, want: memory + " --domain a --domain b"},
-		"unused variables": {env: "MINIO_KMS_KES_API_KEY=secret MINIO_BROWSER=on", want: memory, warnings: "MINIO_KMS_KES_API_KEY"},
+		"unused variables": {env: "MINIO_BUCKET=secret MINIO_BROWSER=on", want: memory, warnings: "MINIO_BUCKET"},
 		"silent variables": {env: "MINIO_BROWSER=off MINIO_REGION=r MINIO_X= MINIO_SERVICE_HOST=h MINIO_PORT=tcp://h:1", want: memory},
 		"Bitnami volume":   {files: volume("/bitnami"), want: "/bitnami/minio/data/.apus" + listen},
 		"Bitnami memory":   {args: "--memory-limit 2G", files: volume("/bitnami"), want: memory + " --memory-limit 2G"},
@@ -127,12 +128,14 @@ func TestSavedFiles(t *testing.T) {
 		require.Equal(t, []string{"r", "a", "s3cret"}, []string{got.Env["MINIO_REGION"], got.Env["MINIO_ROOT_USER"], got.Env["MINIO_ROOT_PASSWORD"]}, name)
 		require.Empty(t, got.Warnings, name)
 	}
-	for text, want := range map[string]string{"": "does not set", "set MINIO_ROOT_USER=a": "line 1 of /e", "minio_root_user=a": "minio_root_user"} {
-		got, err := translate("server /data", unset+"MINIO_CONFIG_ENV_FILE=/e", files{"e": text})
-		require.NoError(t, err, text)
-		require.Contains(t, strings.Join(got.Warnings, "\n"), want)
+	for text, want := range map[string]string{"set MINIO_ROOT_USER=a": "line 1", "minio_root_user=a": "write it as MINIO_ROOT_USER"} {
+		_, err := translate("server /data", unset+"MINIO_CONFIG_ENV_FILE=/e", files{"e": text})
+		require.ErrorContains(t, err, want)
 	}
-	_, err := translate("", "MINIO_ROOT_PASSWORD_FILE=/p", files{"p": "\x00\x00\x00\x00"})
+	got, err := translate("server /data", unset+"MINIO_CONFIG_ENV_FILE=/e", files{"e": ""})
+	require.NoError(t, err)
+	require.Contains(t, got.Warnings[0], "does not set")
+	_, err = translate("", "MINIO_ROOT_PASSWORD_FILE=/p", files{"p": "\x00\x00\x00\x00"})
 	require.ErrorContains(t, err, "MINIO_ROOT_PASSWORD_FILE=/p: the file is damaged")
 }
 
@@ -145,7 +148,7 @@ func TestReadEnvironment(t *testing.T) {
 	require.Equal(t, "app=logs", got.Env["APUS_LIMIT_USERS"])
 	require.NotContains(t, got.Env, "MINIO_ROOT_USER")
 	require.Equal(t, []string{
-		"APUS_USER is ignored: apus has no such setting", "MINIO_ADDRESS is ignored: it does not apply to this command line",
+		"APUS_USER is ignored: apus aio has no such setting", "MINIO_ADDRESS is ignored: apus aio has no such setting",
 	}, got.Warnings)
 	unread := got.Unread(map[string]bool{"APUS_LIMIT_USERS": true})
 	require.Len(t, unread, 1)
@@ -171,11 +174,17 @@ func TestErrors(t *testing.T) {
 		{"server /d{1...999999999}", "", "more than 1024"},
 		{"server /file", "", "cannot read the directory /file"},
 		{"", "MINIO_SCHEME=https", "/certs has no public.crt"},
+		{"server /d", "MINIO_SCHEME=https", "has no public.crt"},
+		{"", "MINIO_SCHEME=tls", "http or https"},
+		{"server /d -S /half", "", "TLS needs both"},
+		{"server /d -S /names", "", "for another name"},
+		{"server /d", "MINIO_CONSOLE_ADDRESS=:9000", "a port of its own"},
+		{"server /d", "MINIO_BROWSER=never", "on or off"},
 		{"", "MINIO_SECRET_KEY_FILE=/missing", "/missing is missing or empty"},
 		{"", "MINIO_ROOT_USER_FILE=/d2", "MINIO_ROOT_USER_FILE=/d2"},
 		{"", "MINIO_CONFIG_ENV_FILE=/file", "line 1 is not NAME=VALUE"},
 	} {
-		_, err := translate(c.args, c.env, files{"d2/.minio.sys/": "", "file": "text"})
+		_, err := translate(c.args, c.env, files{"d2/.minio.sys/": "", "file": "text", "half/public.crt": "", "names/s3.test/private.key": ""})
 		require.ErrorContains(t, err, c.want)
 	}
 }
@@ -190,7 +199,6 @@ func TestEveryDriveIsExamined(t *testing.T) {
 		{args: "/new /aio", refusal: "/aio is a directory of apus aio"},
 		{args: "/a\xff", refusal: `contains "\xff"`},
 		{args: "/other /d2", warning: "/d2 holds a store"},
-		{args: "/d2 /new ../d2", warning: "all data is kept in /d2"},
 		{args: "/new /plain", warning: "the files in /plain/photos are not served"},
 	} {
 		command, err := translate("server "+c.args, c.env, content)
@@ -200,5 +208,26 @@ func TestEveryDriveIsExamined(t *testing.T) {
 		}
 		require.NoError(t, err)
 		require.Contains(t, strings.Join(command.Warnings, "\n"), c.warning)
+	}
+}
+
+func TestDrivesThatAreUsed(t *testing.T) {
+	const alone, spread = `{"nodes":4}`, `{"drives":{"count":3}}`
+	mounts := volume("/d1")["proc/self/mounts"]
+	for name, c := range map[string]struct {
+		args  string
+		files files
+		want  string // the further drives, a warning or an error
+	}{
+		"new":                   {"/d{1...3}", nil, "[/d2/.apus /d3/.apus] [] <nil>"},
+		"named twice":           {"/d1 /d2 ../d1", nil, "[/d2/.apus] [] <nil>"},
+		"first is replaced":     {"/d{1...3}", files{"d2/.apus/aio.json": spread, "d3/.apus/aio.json": spread}, "[/d2/.apus /d3/.apus] [] <nil>"},
+		"all on one volume":     {"/d1/{1...2}", files{"proc/self/mounts": mounts}, "[/d1/2/.apus] [] <nil>"},
+		"one volume, new":       {"/d{1...3}", files{"proc/self/mounts": mounts}, "[] [] the drive /d2 is not on a volume"},
+		"one volume, spread":    {"/d{1...3}", files{"proc/self/mounts": mounts, "d1/.apus/aio.json": spread}, "[] [] the drive /d2 is not on a volume"},
+		"one volume has it all": {"/d{1...3}", files{"proc/self/mounts": mounts, "d1/.apus/aio.json": alone}, "[] [all data is kept in /d1"},
+	} {
+		got, err := translate("server "+c.args, "", c.files)
+		require.Contains(t, fmt.Sprintln(got.Drives, got.Warnings, err), c.want, name)
 	}
 }

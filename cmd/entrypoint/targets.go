@@ -1,7 +1,9 @@
 package entrypoint
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"path"
@@ -18,7 +20,7 @@ const notifyPrefix = "MINIO_NOTIFY_"
 var (
 	notifyVariable = regexp.MustCompile(`^` + notifyPrefix + `([A-Z]+)_`)
 	usesTLS        = regexp.MustCompile(`^(https:|amqps:|kafka:.*[?&]tls=true)`)
-	enableVariable = regexp.MustCompile(`^` + notifyPrefix + `(WEBHOOK|KAFKA|AMQP)_ENABLE(_.+)?$`)
+	enableVariable = regexp.MustCompile(`^` + notifyPrefix + `([A-Z]+)_ENABLE(_.+)?$`)
 )
 
 // targetVariables names the variables of one target, which are MINIO_NOTIFY_TYPE_KEY[_ID].
@@ -31,7 +33,7 @@ func (v targetVariables) name(key string) string {
 	return notifyPrefix + strings.ToUpper(v.typ+"_"+key) + v.suffix
 }
 
-// readTargets takes the variables of MinIO's notification targets. As in MinIO, the server starts without a target whose settings are invalid.
+// readTargets takes the variables of MinIO's notification targets.
 func (t *translation) readTargets() error {
 	var all []targetVariables
 	for _, name := range slices.Sorted(maps.Keys(t.out.Env)) {
@@ -49,29 +51,42 @@ func (t *translation) readTargets() error {
 			}
 			settings[key] = t.take(v.name(key))
 		}
-		if on, ok := miniotarget.ParseEnable(settings["enable"]); !ok {
-			t.warn("%s is ignored: use on or off", v.name("enable"))
-		} else if on {
-			t.addTarget(v, settings)
+		enable := cmp.Or(settings["enable"], t.take(v.name("enable"))) // a type that apus lacks has no keys
+		isOn, ok := miniotarget.ParseEnable(enable)
+		if !ok {
+			return fmt.Errorf("%s should be on or off; was %q", v.name("enable"), enable)
+		}
+		if !isOn {
+			continue
+		}
+		if err := t.addTarget(v, settings); err != nil {
+			return err
 		}
 	}
 	t.warnOfOtherTargets()
 	return nil
 }
 
-func (t *translation) addTarget(v targetVariables, settings map[string]string) {
-	converted, warnings, err := miniotarget.Convert(v.typ, strings.TrimPrefix(v.suffix, "_"), settings)
-	for _, w := range warnings {
-		t.warn("%s %s", v.name(w.Key), w.Text)
-	}
-	targets := append(slices.Clone(t.out.Targets), aio.Target{Name: converted.Name, URL: converted.URL, Token: converted.Token, CACert: t.authoritiesFor(converted.URL)})
+func (t *translation) addTarget(v targetVariables, settings map[string]string) error {
+	converted, notes, err := miniotarget.Convert(v.typ, strings.TrimPrefix(v.suffix, "_"), settings)
 	if note, ok := errors.AsType[miniotarget.Note](err); ok {
-		t.warn("%s is ignored: %s %s", v.name("enable"), v.name(note.Key), note.Text)
-	} else if err := (aio.Config{Targets: targets}).Validate(); err != nil {
-		t.warn("%s is ignored: %v", v.name("enable"), errors.Unwrap(err))
-	} else {
-		t.out.Targets = targets
+		return fmt.Errorf("%s is on, but %s %s", v.name("enable"), v.name(note.Key), note.Text)
 	}
+	if err != nil {
+		return fmt.Errorf("%s: %w; remove the variable", v.name("enable"), err)
+	}
+	for _, note := range notes {
+		// The broker's exchange has these properties as MinIO has read them, and refuses others.
+		if note.Key != "durable" && note.Key != "auto_deleted" {
+			return fmt.Errorf("%s %s; correct or remove it", v.name(note.Key), note.Text)
+		}
+		t.warn("%s %s", v.name(note.Key), note.Text)
+	}
+	t.out.Targets = append(t.out.Targets, aio.Target{Name: converted.Name, URL: converted.URL, Token: converted.Token, CACert: t.authoritiesFor(converted.URL)})
+	if err := (aio.Config{Targets: t.out.Targets}).Validate(); err != nil {
+		return fmt.Errorf("%s: %w", v.name("enable"), errors.Unwrap(err))
+	}
+	return nil
 }
 
 // authoritiesFor returns the certificates in MinIO's directory CAs, if a target's URL has a use for them.
@@ -89,19 +104,11 @@ func (t *translation) authoritiesFor(url string) (certificates []byte) {
 	return certificates
 }
 
-// warnOfOtherTargets takes the variables that belong to no target. Those of the types that apus lacks get one warning together.
+// warnOfOtherTargets takes the variables that belong to no enabled target, which MinIO ignores too.
 func (t *translation) warnOfOtherTargets() {
-	var unsupported []string
 	for _, name := range slices.Sorted(maps.Keys(t.out.Env)) {
-		switch m := notifyVariable.FindStringSubmatch(name); {
-		case m == nil || t.take(name) == "":
-		case miniotarget.Keys(strings.ToLower(m[1])) == nil:
-			unsupported = append(unsupported, m[0]+"*")
-		default:
+		if m := notifyVariable.FindStringSubmatch(name); m != nil && t.take(name) != "" {
 			t.warn("%s is ignored: it is no setting of an enabled target; each needs %sENABLE=on, with the same _ID suffix", name, m[0])
 		}
-	}
-	if unsupported != nil {
-		t.warn("the variables %s are ignored: %s", strings.Join(slices.Compact(unsupported), ", "), miniotarget.Unsupported)
 	}
 }

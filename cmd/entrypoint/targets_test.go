@@ -16,6 +16,7 @@ func TestTargets(t *testing.T) {
 		env      string // W_ stands for MINIO_NOTIFY_WEBHOOK_
 		want     []aio.Target
 		warnings string // one word of each
+		refusal  string
 	}{
 		"default ID": {env: "W_ENABLE=True W_ENDPOINT=http://a W_QUEUE_DIR=/q W_QUEUE_LIMIT=1", want: []aio.Target{{Name: "_-webhook", URL: "http://a"}}},
 		"two IDs": {
@@ -36,19 +37,25 @@ func TestTargets(t *testing.T) {
 			},
 		},
 		"same name": {
-			env:  "W_ENABLE_A=on W_ENDPOINT_A=http://a W_ENABLE_a=on W_ENDPOINT_a=http://b",
-			want: []aio.Target{{Name: "a-webhook", URL: "http://a"}}, warnings: "twice",
+			env:     "W_ENABLE_A=on W_ENDPOINT_A=http://a W_ENABLE_a=on W_ENDPOINT_a=http://b",
+			refusal: "twice",
 		},
-		"client certificate": {env: "W_ENABLE=on W_ENDPOINT=http://a W_CLIENT_CERT=/c", want: []aio.Target{{Name: "_-webhook", URL: "http://a"}}, warnings: "WEBHOOK_CLIENT_CERT"},
+		"client certificate": {env: "W_ENABLE=on W_ENDPOINT=http://a W_CLIENT_CERT=/c", refusal: "WEBHOOK_CLIENT_CERT"},
 		"disabled":           {env: "W_ENABLE_1=off W_ENDPOINT_1=http://a"},
 		"not enabled":        {env: "W_ENDPOINT_1=http://a", warnings: "MINIO_NOTIFY_WEBHOOK_ENABLE"},
-		"invalid switch":     {env: "W_ENABLE=yes W_ENDPOINT=http://a", warnings: "on"},
-		"no endpoint":        {env: "W_ENABLE_1=on W_ENDPOINT_1=", warnings: "MINIO_NOTIFY_WEBHOOK_ENDPOINT_1"},
-		"invalid endpoint":   {env: "W_ENABLE=on W_ENDPOINT=u:secret@a", warnings: "URL"},
-		"other types":        {env: "MINIO_NOTIFY_REDIS_ENABLE_1=on MINIO_NOTIFY_REDIS_PASSWORD_1=secret MINIO_NOTIFY_NATS_ENABLE=on", warnings: "MINIO_NOTIFY_NATS_*"},
+		"invalid switch":     {env: "W_ENABLE=yes W_ENDPOINT=http://a", refusal: "on or off"},
+		"no endpoint":        {env: "W_ENABLE_1=on W_ENDPOINT_1=", refusal: "MINIO_NOTIFY_WEBHOOK_ENDPOINT_1"},
+		"invalid endpoint":   {env: "W_ENABLE=on W_ENDPOINT=u:secret@a", refusal: "URL"},
+		"other types":        {env: "MINIO_NOTIFY_REDIS_ENABLE_1=on MINIO_NOTIFY_REDIS_PASSWORD_1=secret", refusal: "only to webhook"},
+		"other type, off":    {env: "MINIO_NOTIFY_NATS_ENABLE=off"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := translate("server /data", strings.ReplaceAll(c.env, "W_", "MINIO_NOTIFY_WEBHOOK_"), files{"token": "secret\n"})
+			if c.refusal != "" {
+				require.ErrorContains(t, err, c.refusal)
+				require.NotContains(t, err.Error(), "secret")
+				return
+			}
 			require.NoError(t, err)
 			require.Equal(t, c.want, got.Targets)
 			require.Len(t, got.Warnings, len(strings.Fields(c.warnings)), got.Warnings)

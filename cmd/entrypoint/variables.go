@@ -19,19 +19,18 @@ var (
 	credentialVariables = []string{"MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD", "MINIO_ACCESS_KEY", "MINIO_SECRET_KEY"}
 	// aioVariables are those that apus aio reads itself.
 	aioVariables = slices.Concat(credentialVariables, []string{
-		"MINIO_DEFAULT_BUCKETS", "S3_BUCKETS", "MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME",
+		"MINIO_DEFAULT_BUCKETS", "S3_BUCKETS", "MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME", "MINIO_KMS_SECRET_KEY",
 		"APUS_USERS", "APUS_LIMIT_USERS", "APUS_CONSISTENCY", "APUS_TLS", "APUS_FAULTS", "APUS_SEED", "APUS_TARGETS", "APUS_APPLY",
 	})
 	// variables are all that have an effect. Each can be read from the file that NAME_FILE names.
 	variables = slices.Concat(aioVariables, []string{
 		"MINIO_ARGS", "MINIO_VOLUMES", "MINIO_ENDPOINTS", "MINIO_ADDRESS", "MINIO_DOMAIN", "MINIO_API_CORS_ALLOW_ORIGIN",
-		"MINIO_BROWSER", "MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER", "MINIO_DATA_DIR", "MINIO_API_PORT_NUMBER", "MINIO_SCHEME", "MINIO_DISTRIBUTED_MODE_ENABLED",
-		"MINIO_KMS_SECRET_KEY",
+		"MINIO_BROWSER", "MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER", "MINIO_DATA_DIR", "MINIO_API_PORT_NUMBER", "MINIO_SCHEME", "MINIO_SERVER_URL",
 	})
 	// defaultSecrets are the files that MinIO's image reads if NAME_FILE is not set.
-	defaultSecrets = map[string]string{"MINIO_ROOT_USER": secretsDir + "/access_key", "MINIO_ROOT_PASSWORD": secretsDir + "/secret_key"}
-	// satisfiedSettings ask for what apus does anyway.
-	satisfiedSettings = []string{"MINIO_BROWSER=off", "MINIO_UPDATE=off", "MINIO_DISTRIBUTED_MODE_ENABLED=no"}
+	defaultSecrets = map[string]string{
+		"MINIO_ROOT_USER": secretsDir + "/access_key", "MINIO_ROOT_PASSWORD": secretsDir + "/secret_key", "MINIO_KMS_SECRET_KEY": secretsDir + "/kms_master_key",
+	}
 )
 
 // take returns a variable and removes it, so that it is not reported as unused.
@@ -137,8 +136,7 @@ func (t *translation) readEnvFile(file string) error {
 		}
 		name := strings.TrimPrefix(strings.Join(strings.Fields(left), " "), "export ")
 		if !variableName.MatchString(name) {
-			t.warn("line %d of %s is ignored: %+q is not the name of a variable", i+1, file, name)
-			continue
+			return fmt.Errorf("line %d: %+q is not the name of a variable", i+1, name)
 		}
 		t.out.Env[name] = unquote(strings.TrimSpace(value))
 	}
@@ -159,19 +157,31 @@ func (t *translation) addList(flag, variable string) {
 	}
 }
 
-// warnOfUnusedVariables warns of the variables that neither the translation has taken nor apus aio reads.
-func (t *translation) warnOfUnusedVariables() {
-	for _, name := range slices.Sorted(maps.Keys(t.out.Env)) {
-		switch value := t.out.Env[name]; {
-		case !isSetting(name), value == "", slices.Contains(aioVariables, name), slices.Contains(satisfiedSettings, name+"="+value):
-		case strings.Contains(name, "_SERVICE_"), strings.Contains(name, "_TCP"), strings.HasPrefix(value, "tcp://"):
-			// Kubernetes sets these for a service whose name begins with minio or apus.
-		case slices.Contains(variables, name):
-			t.warn("%s is ignored: it does not apply to this command line", name)
-		default:
-			t.warnIgnored(name)
+// checkSpellingOfCredentials refuses to fall back on the default keys if a variable is meant to replace them.
+func (t *translation) checkSpellingOfCredentials() error {
+	if t.hasCredentials() {
+		return nil
+	}
+	for _, name := range t.unusedVariables() {
+		if upper := strings.ToUpper(name); slices.Contains(credentialVariables, strings.TrimSuffix(upper, "_FILE")) {
+			return fmt.Errorf("%s would leave the default keys in place; write it as %s", name, upper)
 		}
 	}
+	return nil
+}
+
+// serviceLink matches the variables that Kubernetes sets for a service whose name begins with minio or apus.
+var serviceLink = regexp.MustCompile(`^\w+_(SERVICE_(HOST|PORT\w*)=|PORT_\d+_TCP\w*=|PORT=tcp://)`)
+
+// unusedVariables returns the names of the settings that neither the translation has taken nor apus aio reads.
+func (t *translation) unusedVariables() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.out.Env)), func(name string) bool {
+		value := t.out.Env[name]
+		if !isSetting(name) || value == "" {
+			return true
+		}
+		return slices.Contains(aioVariables, name) || serviceLink.MatchString(name+"="+value)
+	})
 }
 
 // isSetting reports whether a variable is meant for apus or MinIO, even if its case is wrong.

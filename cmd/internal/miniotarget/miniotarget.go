@@ -78,7 +78,7 @@ func Convert(typ, id string, settings map[string]string) (Target, []Note, error)
 	c := &conversion{settings: settings}
 	for key := range strings.FieldsSeq(k.unsupported) {
 		if !slices.Contains([]string{"", "off", "0"}, settings[key]) {
-			c.warn(key, "is ignored: apus has no such setting")
+			c.warn(key, "has no counterpart in apus")
 		}
 	}
 	t, err := k.convert(c)
@@ -137,7 +137,7 @@ func (c *conversion) amqp() (Target, error) {
 	if err != nil || u.Scheme != "amqp" && u.Scheme != "amqps" {
 		return Target{}, cmp.Or(c.require("url"), error(Note{"url", "is not like amqp://USER:PASSWORD@HOST:PORT"}))
 	} else if u.RawQuery != "" {
-		c.warn("url", "has a query, which is ignored")
+		c.warn("url", "has a query, which apus cannot apply")
 	}
 	u.User = cmp.Or(u.User, url.UserPassword("guest", "guest"))
 	query := url.Values{}
