@@ -17,7 +17,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -25,6 +24,7 @@ import (
 	"time"
 
 	"apus/impl/daemon"
+	"apus/impl/group"
 	"apus/impl/host"
 	"apus/impl/host/memory"
 	"apus/impl/host/real"
@@ -46,24 +46,27 @@ type Cluster struct {
 	// CACert is the PEM certificate of the CA that signed a generated certificate, or else nil.
 	CACert []byte
 
-	config  Config
-	log     *slog.Logger
-	machine real.Machine
-	shared  daemon.Group
-	spares  host.Spares
-	front   front
-	lab     lab
-	client  http.Client
-	files   []io.Closer // the directory's lock and log
-	done    <-chan struct{}
-	cancel  context.CancelFunc // closes done
+	config    Config
+	log       *slog.Logger
+	machine   real.Machine
+	hosts     group.Machine // machine, or a wrapper of it
+	drives    driveSet
+	downloads downloads
+	shared    daemon.Group
+	spares    host.Spares
+	front     front
+	lab       lab
+	client    http.Client
+	files     []io.Closer // the directories' locks, and the log
+	done      <-chan struct{}
+	cancel    context.CancelFunc // closes done
 
 	building sync.Mutex // guards shared while the concurrent passes of StopNode set its options and build their daemons
 
 	mu        sync.Mutex // serializes starting and stopping, and guards the fields below
 	proxy     *node
 	nodes     []*node
-	listeners sync.WaitGroup // the goroutines of Events
+	listeners sync.WaitGroup // the goroutines of Events and of recoverDrives
 	hasVoters bool           // every node has run establishVoters
 }
 
@@ -79,7 +82,8 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	running, cancel := context.WithCancel(context.Background())
 	c := &Cluster{config: cfg, done: running.Done(), cancel: cancel}
 	c.spares.Limit = maxSpares
-	c.machine.Private = netip.MustParseAddr(privateIP)
+	c.machine.Private, c.hosts = netip.MustParseAddr(privateIP), &c.machine
+	c.shared.Between, c.shared.UploadInUse = c.downloads.watch, c.downloads.inUse
 	c.shared.Front, c.front.started = c.front.wrap, make(chan struct{})
 	c.shared.NewConnGrace = 100 * time.Millisecond // spare connections of clients must not delay Close
 	c.shared.DrainTimeout = cfg.DrainTimeout
@@ -95,6 +99,9 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	close(c.front.started) // also when startup fails, so that no client is left waiting
 	if err != nil {
 		return nil, cmp.Or(c.Close(), ctx.Err(), err) // a daemon's failure explains the others
+	}
+	if c.drives.wasReplaced() {
+		c.listeners.Go(func() { c.recoverDrives(running) })
 	}
 	return c, nil
 }
@@ -118,6 +125,9 @@ func (c *Cluster) start(ctx context.Context) error {
 		return err
 	}
 	if certificate, err = c.setUpTLS(certificate); err != nil {
+		return err
+	}
+	if err := c.placeNodes(ctx); err != nil {
 		return err
 	}
 	c.nodes = make([]*node, c.config.Nodes)
@@ -144,11 +154,14 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.startProxy(ctx, certificate); err != nil {
 		return err
 	}
-	return c.provision(ctx, file)
+	if err := c.provisionOrPostpone(ctx, file); err != nil {
+		return err
+	}
+	return c.shareConfiguration() // the start may have added files
 }
 
 // openStorage creates or opens the cluster's files, and completes c.config.
-func (c *Cluster) openStorage() (err error) {
+func (c *Cluster) openStorage() error {
 	cfg := &c.config
 	if cfg.Dir == "" {
 		cfg.MemoryLimit = cmp.Or(cfg.MemoryLimit, defaultMemory)
@@ -159,18 +172,17 @@ func (c *Cluster) openStorage() (err error) {
 		}
 		return writeLayout(c.front.memory, l)
 	}
-	if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
+	if err := c.openDrives(); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
-		return err
+	secrets, err := cfg.openSecrets()
+	if err == nil && secrets != "" {
+		c.hosts, err = newUnsealedMachine(&c.machine, secrets)
 	}
-	lock, err := lockDir(cfg.Dir)
 	if err != nil {
 		return err
 	}
-	c.files = append(c.files, lock)
-	return cfg.openDir()
+	return cfg.saveUsers()
 }
 
 func (c *Cluster) openLog() error {

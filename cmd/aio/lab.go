@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 
+	"apus/impl/config"
 	"apus/impl/console"
 	"apus/impl/console/operations"
 	"apus/impl/daemon"
@@ -82,8 +83,23 @@ func (c *Cluster) enableConsole(account string) error {
 		_ = ln.Close() // nothing has been written
 	}
 	c.shared.ConsoleAddress = c.config.Console
-	c.shared.Console = func(env daemon.ConsoleEnv) (daemon.Console, error) { return console.NewForLab(env, account, &c.lab) }
+	c.shared.Console = func(env daemon.ConsoleEnv) (daemon.Console, error) {
+		pages, err := console.NewForLab(env, account, &c.lab)
+		return c.guardConsole(pages), err
+	}
 	return nil
+}
+
+// setPublicURL returns the proxy's configuration with c.PublicURL, if that is set.
+func (c *Config) setPublicURL(conf string) string {
+	if c.PublicURL == "" {
+		return conf
+	}
+	edit := sectionEdit{section: "[" + daemon.ConsoleSection + "]", set: []string{"endpoint = " + config.Escape(c.PublicURL)}}
+	if edited, ok := edit.apply(conf); ok {
+		return edited
+	}
+	return conf + "\n" + edit.section + "\n" + edit.set[0] + "\n"
 }
 
 // consoleAddress returns the host and port at which this machine reaches the console.

@@ -33,8 +33,6 @@ type aioOptions struct {
 	// isNew means that a container's directory has no cluster yet, and oneDrive that it names no other.
 	isNew, oneDrive bool
 	inContainer     bool
-	// wantsEncryption means that a container has MinIO's key for encryption.
-	wantsEncryption bool
 }
 
 const defaultAIODir, defaultAIOPort = "apus-aio", 8080
@@ -56,7 +54,8 @@ func aioCommand() *cobra.Command {
 			"S3_BUCKETS name additional buckets. MINIO_REGION, APUS_CONSISTENCY, APUS_TLS, APUS_FAULTS,\n" +
 			"APUS_APPLY and APUS_SEED correspond to those flags. APUS_USERS and APUS_LIMIT_USERS hold\n" +
 			"additional values of --user and --limit-user, separated by spaces, and APUS_TARGETS those\n" +
-			"of --target. MINIO_NOTIFY_WEBHOOK_*, _KAFKA_* and _AMQP_* define further targets. Each\n" +
+			"of --target. MINIO_NOTIFY_WEBHOOK_*, _KAFKA_* and _AMQP_* define further targets.\n" +
+			"MINIO_KMS_SECRET_KEY encrypts objects under that key, which DIR then always needs. Each\n" +
 			"variable can be read from the file that NAME_FILE names, and all from MINIO_CONFIG_ENV_FILE.",
 		Example: "  apus aio\n  apus aio /tmp/swift --port 0 --json\n" +
 			"  apus aio --memory --port 9000 --user minioadmin:minioadmin --bucket test\n" +
@@ -93,13 +92,13 @@ func (o *aioOptions) addFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.Encrypt, "encrypt", false, "encrypt a new cluster's objects at rest, with a random root secret in DIR/etc/keymaster.conf")
 	f.BoolVar(&o.memory, "memory", false, "store all data in memory and discard it on exit; warnings go to standard error")
 	f.StringVar(&o.limit, "memory-limit", "1GiB", "with --memory: storage capacity, counting all replicas or fragments; uploads beyond it get 507")
-	f.StringArrayVar(&o.users, "user", nil, "a user as KEY:SECRET, where KEY is an S3 access key, or ACCOUNT:USER for both APIs (repeatable); replaces the default users of a new cluster")
+	f.StringArrayVar(&o.users, "user", nil, "a user as KEY:SECRET, where KEY is an S3 access key, or ACCOUNT:USER for both APIs (repeatable); replaces the default users and those of earlier runs")
 	f.StringArrayVar(&o.buckets, "bucket", nil, "bucket to create for the first user at startup, as NAME or NAME:ACCESS, where anonymous ACCESS is public, download, upload or none (repeatable)")
 	f.StringArrayVar(&o.targets, "target", nil, "target of event notifications to register for all accounts at startup, as NAME=URL; see apus target add --help (repeatable)")
 	f.StringVar(&o.Apply, "apply", "", "YAML file with buckets, users and policies that the first user applies at startup; see apus apply --help")
 	f.StringArrayVar(&o.userLimits, "limit-user", nil, "limit a user other than the first to some buckets, as KEY=BUCKET[,BUCKET...] (repeatable)")
 	f.StringArrayVar(&o.Domains, "domain", nil, "domain for virtual-hosted addressing and for the generated certificate, in addition to localhost (repeatable)")
-	f.StringArrayVar(&o.CORSOrigins, "cors-origin", nil, "origin from which browsers may use buckets without CORS rules (repeatable; default any in a new cluster)")
+	f.StringArrayVar(&o.CORSOrigins, "cors-origin", nil, "origin from which browsers may use buckets without CORS rules (repeatable; default any, but with the default keys only those of this machine)")
 	f.BoolVar(&o.TLS, "tls", false, "serve HTTPS with a generated certificate")
 	f.StringVar(&o.CertFile, "tls-cert", "", "serve HTTPS with the certificate chain in this PEM file; requires --tls-key")
 	f.StringVar(&o.KeyFile, "tls-key", "", "PEM file with the private key of --tls-cert")
