@@ -33,7 +33,8 @@ func diffCommand(code *int) *cobra.Command {
 		Short: "Compare the responses of two Swift endpoints to random requests",
 		Long: `Differential testing: send the same short, random request sequences to two endpoints, and report each sequence
 whose responses differ, after minimizing it. Both endpoints need the same users. Account requests are only
-meaningful with the reseller administrator. Test data is not deleted, so use disposable clusters.
+meaningful with the reseller administrator. Test data is not deleted, so use disposable clusters. A request
+that could change anything but that data is withheld from both endpoints.
 
 Known, intended differences (see --explain) are counted but not reported.
 
@@ -141,8 +142,8 @@ func printDiff(o diffOptions, stats diff.Stats, findings []*diff.Finding, took t
 		statuses[strconv.Itoa(status)] += n
 	}
 	fmt.Printf("statuses:  %s\n", formatCounts(statuses))
-	fmt.Printf("%d sequences, %d requests, %d clean (%d of them only when repeated slowly), %d different findings; seed %d, %.0f s\n",
-		stats.Sequences, stats.Requests, stats.Clean, stats.Unsteady, stats.Findings, o.run.Seed, took.Seconds())
+	fmt.Printf("%d sequences, %d requests (and %d withheld), %d clean (%d of them only when repeated slowly), %d different findings; seed %d, %.0f s\n",
+		stats.Sequences, stats.Requests, stats.Withheld, stats.Clean, stats.Unsteady, stats.Findings, o.run.Seed, took.Seconds())
 	return nil
 }
 

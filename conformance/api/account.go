@@ -22,43 +22,54 @@ func accountCases() []Case {
 			e.Eventually("X-Account-Container-Count is at least 1", func() bool { return count() >= 1 })
 		}},
 		{"account-post-meta", "POST", "account", "account metadata", "POST sets metadata, 204", func(e *Env) {
-			e.do("POST", "", hdr("X-Account-Meta-Conform-Colour", "blue")).Status(http.StatusNoContent)
-			e.do("HEAD", "").Header("X-Account-Meta-Conform-Colour").IsEqual("blue")
-			e.do("POST", "", hdr("X-Account-Meta-Conform-Colour", "")).Status(http.StatusNoContent)
+			name := e.setAccountMeta("blue")
+			e.do("HEAD", "").Header(name).IsEqual("blue")
 		}},
 		{"account-meta-keeps-others", "POST", "account", "account metadata", "POST preserves metadata that it does not mention", func(e *Env) {
-			e.do("POST", "", hdr("X-Account-Meta-Conform-One", "1")).Status(http.StatusNoContent)
-			e.do("POST", "", hdr("X-Account-Meta-Conform-Two", "2")).Status(http.StatusNoContent)
+			one, two := e.setAccountMeta("1"), e.setAccountMeta("2")
 			r := e.do("HEAD", "")
-			r.Header("X-Account-Meta-Conform-One").IsEqual("1")
-			r.Header("X-Account-Meta-Conform-Two").IsEqual("2")
-			e.do("POST", "", hdr("X-Remove-Account-Meta-Conform-One", "x"), hdr("X-Account-Meta-Conform-Two", "")).Status(http.StatusNoContent)
+			r.Header(one).IsEqual("1")
+			r.Header(two).IsEqual("2")
 		}},
 		{"account-meta-remove-empty", "POST", "account", "account metadata", "an empty value removes metadata", func(e *Env) {
-			e.do("POST", "", hdr("X-Account-Meta-Conform-Gone", "1")).Status(http.StatusNoContent)
-			e.do("POST", "", hdr("X-Account-Meta-Conform-Gone", "")).Status(http.StatusNoContent)
-			e.do("HEAD", "").Header("X-Account-Meta-Conform-Gone").IsEmpty()
+			name := e.setAccountMeta("1")
+			e.do("POST", "", hdr(name, "")).Status(http.StatusNoContent)
+			e.do("HEAD", "").Header(name).IsEmpty()
 		}},
 		{"account-meta-remove-header", "POST", "account", "account metadata", "X-Remove-Account-Meta-… removes metadata", func(e *Env) {
-			e.do("POST", "", hdr("X-Account-Meta-Conform-Drop", "1")).Status(http.StatusNoContent)
-			e.do("POST", "", hdr("X-Remove-Account-Meta-Conform-Drop", "x")).Status(http.StatusNoContent)
-			e.do("HEAD", "").Header("X-Account-Meta-Conform-Drop").IsEmpty()
+			name := e.setAccountMeta("1")
+			e.do("POST", "", hdr("X-Remove-"+strings.TrimPrefix(name, "X-"), "x")).Status(http.StatusNoContent)
+			e.do("HEAD", "").Header(name).IsEmpty()
 		}},
 		{"account-meta-name-too-long", "POST", "account", "account metadata", "a metadata name over the limit returns 400", func(e *Env) {
-			name := strings.Repeat("k", e.limit("max_meta_name_length", 128)+1)
-			e.do("POST", "", hdr("X-Account-Meta-"+name, "v")).Status(http.StatusBadRequest)
+			name := e.accountMeta(e.nameOfLength(e.limit("max_meta_name_length", 128) + 1))
+			e.do("POST", "", hdr(name, "v")).Status(http.StatusBadRequest)
 		}},
 		{"account-meta-value-too-long", "POST", "account", "account metadata", "a metadata value over the limit returns 400", func(e *Env) {
 			v := strings.Repeat("v", e.limit("max_meta_value_length", 256)+1)
-			e.do("POST", "", hdr("X-Account-Meta-Conform-Long", v)).Status(http.StatusBadRequest)
+			e.do("POST", "", hdr(e.accountMeta(e.shortName(e.name())), v)).Status(http.StatusBadRequest)
 		}},
 		{"account-delete-query", "DELETE", "account", "account", "DELETE of an account with a query string is rejected", func(e *Env) {
-			e.do("DELETE", "", query("bulk=1")).StatusList(http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusForbidden)
+			e.newAccount().do("DELETE", "", query("bulk=1")).StatusList(http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusForbidden)
 		}},
 		{"account-put", "PUT", "account", "account", "an ordinary user cannot PUT an account", func(e *Env) {
 			e.do("PUT", "").StatusList(http.StatusForbidden, http.StatusMethodNotAllowed)
 		}},
 	}
+}
+
+// accountMeta returns the header for a key of account metadata, which is removed when the case ends.
+func (e *Env) accountMeta(key string) string {
+	name := "X-Account-Meta-" + key
+	e.Later(func() { e.do("POST", "", hdr(name, "")) })
+	return name
+}
+
+// setAccountMeta gives the account a new key of metadata, and returns its header.
+func (e *Env) setAccountMeta(value string) string {
+	name := e.accountMeta(e.shortName(e.name()))
+	e.do("POST", "", hdr(name, value)).Status(http.StatusNoContent)
+	return name
 }
 
 // containers creates n containers and returns their common prefix and their names.

@@ -251,7 +251,8 @@ func bulkDeleteCases() []Case {
 		{"bulk-delete-verb", "DELETE", "account", feature, "DELETE behaves like POST", func(e *Env) {
 			e.Need("bulk_delete")
 			c := e.containerWith("a")
-			r := e.do("DELETE", "", query("bulk-delete"), hdr("Accept", "application/json"), hdr("Content-Type", "text/plain"), body(c+"/a\n")).Status(200)
+			// Sent to the account, it would delete that on an endpoint that ignores the parameter.
+			r := e.do("DELETE", c, query("bulk-delete"), hdr("Accept", "application/json"), hdr("Content-Type", "text/plain"), body(c+"/a\n")).Status(200)
 			checkDeleteReport(r, "200 OK", 1, 0, 0)
 		}},
 		{"bulk-delete-text", "POST", "account", feature, "the report is text by default", func(e *Env) {
@@ -273,7 +274,7 @@ func bulkDeleteCases() []Case {
 			checkDeleteReport(e.bulkDelete("\n"+c+"/a\n\n"), "200 OK", 1, 0, 0)
 		}},
 		{"bulk-delete-long-line", "POST", "account", feature, "a line too long to be a path is reported as 400", func(e *Env) {
-			r := e.bulkDelete(strings.Repeat("x", 12_000) + "\n")
+			r := e.bulkDelete(e.nameOfLength(12_000) + "\n")
 			r.JSON().Object().Value("Response Status").String().HasPrefix("400")
 		}},
 		{"bulk-delete-too-many", "POST", "account", feature, "exceeding max_deletes_per_request is reported as 413", func(e *Env) {

@@ -10,6 +10,8 @@
 //
 //   - Cases run in parallel. Use a new account, e.newAccount, for anything that would disturb other
 //     cases: quotas, account ACLs, keys, exact counts.
+//   - A request that could change anything else is not sent, and fails the case; see package scope.
+//     To test that an account's owner may not do something, use e.delegatedAccount.
 //   - Take the expected behaviour from Python Swift, not from apus.
 //   - Use e.Need or e.NeedTrue to skip the case, with a reason, if /info does not list a feature.
 //     Use e.Since for behaviour that a later Swift release introduced.
@@ -154,10 +156,16 @@ func (e *Env) name() string {
 	*e.serial++
 	name := fmt.Sprintf("%s-%d", e.Prefix, *e.serial)
 	if most := e.limit("max_container_name_length", 256); len(name) > most {
-		name = name[len(name)-most:]
+		return e.shortName(name)
 	}
 	return name
 }
+
+// shortName returns a name of the run that stands for a longer one, and is a valid DNS label.
+func (e *Env) shortName(name string) string { return "c" + e.Run + etag(name)[:12] }
+
+// nameOfLength returns a name of the run with n bytes.
+func (e *Env) nameOfLength(n int) string { return e.Run + strings.Repeat("x", max(0, n-len(e.Run))) }
 
 // container creates a container, which is removed with its objects when the case ends.
 func (e *Env) container(opts ...option) string {

@@ -151,7 +151,7 @@ func nameCases() []Case {
 			e.do("HEAD", name).Status(http.StatusNoContent)
 		}},
 		Case{"name-container-too-long", "PUT", "container", "container names", "a container name over the limit returns 400", func(e *Env) {
-			e.do("PUT", strings.Repeat("x", e.limit("max_container_name_length", 256)+1)).Status(http.StatusBadRequest)
+			e.do("PUT", e.nameOfLength(e.limit("max_container_name_length", 256)+1)).Status(http.StatusBadRequest)
 		}},
 		Case{"name-encoded-slash", "GET", "object", "object names", "%2F in an object name is a slash", func(e *Env) {
 			p := e.put(e.container(), "a/b", "slash")

@@ -120,14 +120,16 @@ func accountManagementCases() []Case {
 			a.do("DELETE", "", query("x=y")).Status(400)
 			a.do("HEAD", "").Status(204)
 		}),
-		managed("manage-owner", "PUT", "an owner cannot create or delete accounts", func(e, _ *Env) {
-			status(e.do("PUT", ""), 403)
-			status(e.do("DELETE", ""), 403)
-		}),
+		{"account-manage-owner", "PUT", "account", feature, "an owner cannot create or delete accounts", func(e *Env) {
+			e.NeedTrue("swift", "allow_account_management")
+			a := e.delegatedAccount()
+			a.do("PUT", "").Status(403)
+			a.do("DELETE", "").Status(403)
+		}},
 		{"account-name-too-long", "PUT", "account", feature, "a name over the limit returns 400", func(e *Env) {
 			a := e.admin()
 			e.NeedTrue("swift", "allow_account_management")
-			long := "/v1/" + a.Prefix() + strings.Repeat("x", e.limit("max_account_name_length", 256))
+			long := "/v1/" + a.Prefix() + e.nameOfLength(e.limit("max_account_name_length", 256))
 			e.raw("PUT", long, as(a)).Status(400)
 		}},
 		{"account-fresh", "GET", "account", feature, "a new account is empty in every format", func(e *Env) {

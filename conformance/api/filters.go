@@ -85,7 +85,7 @@ func (e *Env) accountHost() string {
 
 // dnsSafeContainer creates a container whose name is a valid DNS label.
 func (e *Env) dnsSafeContainer() string {
-	name := "c" + etag(e.name())[:20]
+	name := e.shortName(e.name())
 	e.do("PUT", name).Status(201)
 	e.removeLater(name)
 	return name
@@ -215,7 +215,7 @@ func smallFilterCases() []Case {
 			e.endpointsContainer()
 			e.raw("GET", "/endpoints/v3/"+e.accountName(), anonymous()).Status(400)
 			e.raw("GET", "/endpoints/", anonymous()).Status(400)
-			e.raw("POST", "/endpoints/"+e.accountName(), anonymous()).Status(405).Header("Allow").IsEqual("GET")
+			e.raw("POST", "/endpoints/"+e.name(), anonymous()).Status(405).Header("Allow").IsEqual("GET")
 		}},
 	}
 }

@@ -11,8 +11,9 @@ func gatekeeperCases() []Case {
 			}
 			switch resource {
 			case "account":
-				e.do(verb, "", opts...).Status(204)
-				e.checkNoForgedHeaders("")
+				a := e.newAccount()
+				a.do(verb, "", opts...).Status(204)
+				a.checkNoForgedHeaders("")
 			case "container":
 				e.checkNoForgedHeaders(e.container(opts...))
 			default:

@@ -215,7 +215,7 @@ func protocolBodyCases() []Case {
 		{"protocol-smuggling", "PUT", "object", feature, "a request smuggled after the last chunk, within Content-Length, is not authorized", func(e *Env) {
 			c := e.container()
 			victim := e.put(c, "victim", "safe")
-			smuggled := "0\n\n" + "DELETE " + e.path(victim) + " HTTP/1.1\nHost: x\n\n"
+			smuggled := "0\n\n" + "DELETE " + e.path(victim) + " HTTP/1.1\nHost: " + e.Target.Owner.Storage.Host + "\n\n"
 			w := e.dial()
 			w.send(w.request("PUT", c+"/o", "Content-Length: "+itoa(len(strings.ReplaceAll(smuggled, "\n", "\r\n"))), "Transfer-Encoding: chunked") + "\n" + smuggled)
 			_, _, _ = w.tryReadResponse("PUT")

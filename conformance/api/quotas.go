@@ -135,9 +135,10 @@ func accountQuotaCases() []Case {
 		}},
 		{"account-quota-owner", "POST", "account", "account quotas", "an account's owner may not set its quota: 403", func(e *Env) {
 			e.needAccountQuotas()
-			e.do("POST", "", hdr("X-Account-Quota-Bytes", "1000000000000")).Status(403)
-			e.do("POST", "", hdr("X-Account-Meta-Quota-Bytes", "1000000000000")).Status(403)
-			e.do("POST", "", hdr("X-Account-Quota-Count", "1000000000000")).Status(403)
+			a := e.delegatedAccount()
+			a.do("POST", "", hdr("X-Account-Quota-Bytes", "1000000000000")).Status(403)
+			a.do("POST", "", hdr("X-Account-Meta-Quota-Bytes", "1000000000000")).Status(403)
+			a.do("POST", "", hdr("X-Account-Quota-Count", "1000000000000")).Status(403)
 		}},
 		{"account-quota-invalid", "POST", "account", "account quotas", "an invalid quota returns 400", func(e *Env) {
 			e.needAccountQuotas()

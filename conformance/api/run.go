@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"apus/conformance/scope"
 	"apus/conformance/suite"
 	"apus/conformance/target"
 )
@@ -19,7 +20,9 @@ func Run(ctx context.Context, t *target.Target, o suite.Options) ([]suite.Result
 	if err != nil {
 		return nil, err
 	}
-	return suite.Run(ctx, t, info, Cases(), o)
+	own := scope.New(o.Name)
+	o.Name = own.Name()
+	return suite.Run(ctx, own.Swift(t), info, Cases(), o)
 }
 
 // entry is one row of a JSON listing.

@@ -197,7 +197,9 @@ func sloEdgeCases() []Case {
 		sloPut("range-two", "two ranges in one segment return 400", 400, func(p string) string { return `[{"path":"` + p + `","range":"0-1,3-4"}]` }),
 		sloPut("size-nonsense", "a non-numeric size returns 400", 400, func(p string) string { return `[{"path":"` + p + `","size_bytes":"many"}]` }),
 		sloPut("size-null", "null for etag and size leaves them unchecked", 201, func(p string) string { return `[{"path":"` + p + `","etag":null,"size_bytes":null}]` }),
-		sloPut("path-short", "a path without object returns 400", 400, func(string) string { return `[{"path":"/container"}]` }),
+		sloPut("path-short", "a path without object returns 400", 400, func(p string) string {
+			return `[{"path":"/` + strings.Split(strings.TrimPrefix(p, "/"), "/")[0] + `"}]`
+		}),
 		{"slo-put-path-missing", "PUT", "object", sloFeature, "a segment with neither path nor data is an error, and nothing is stored", func(e *Env) {
 			e.Need("slo")
 			c := e.container()

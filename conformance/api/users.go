@@ -59,6 +59,15 @@ func (e *Env) newAccount() *Env {
 	return &own
 }
 
+// delegatedAccount creates an account whose ACL gives the owner's privileges to the owner, and
+// returns an Env that accesses it as that user.
+func (e *Env) delegatedAccount() *Env {
+	e.needAccountACLs()
+	a := e.newAccount()
+	a.accountACL(`{"admin":["` + e.Target.Owner.Name + `"]}`).Status(http.StatusNoContent)
+	return a.withUser(&e.Target.Owner)
+}
+
 // withUser returns an Env that accesses the same account as user u.
 func (e *Env) withUser(u *target.User) *Env {
 	other := *e

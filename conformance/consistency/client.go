@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"apus/conformance/s3"
+	"apus/conformance/scope"
 	"apus/conformance/target"
 )
 
@@ -45,6 +46,19 @@ func newClient(o *Options) *http.Client {
 }
 
 func etag(body string) string { return fmt.Sprintf("%x", md5.Sum([]byte(body))) }
+
+// connect authenticates, if the API needs that, and confines the endpoint's client to the run's scope.
+func (e *endpoint) connect(ctx context.Context, own *scope.Scope) error {
+	if e.API == "s3" {
+		e.client = own.S3(&target.Target{Client: e.client}).Client
+		return nil
+	}
+	if err := e.authenticate(ctx); err != nil {
+		return err
+	}
+	e.client = own.Swift(&target.Target{Owner: *e.user.Load(), Client: e.client}).Client
+	return nil
+}
 
 // authenticate obtains a Swift token.
 func (e *endpoint) authenticate(ctx context.Context) error {

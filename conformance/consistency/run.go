@@ -3,7 +3,6 @@ package consistency
 import (
 	"cmp"
 	"context"
-	cryptorand "crypto/rand"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -15,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"apus/conformance/scope"
 )
 
 const (
@@ -46,15 +47,14 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		return nil, err
 	}
 	r := &run{Options: o}
-	client, container := newClient(&o), "consistency-"+strings.ToLower(cryptorand.Text())
+	own := scope.New("")
+	client, container := newClient(&o), "consistency-"+own.Name()
 	defer client.CloseIdleConnections()
 	for _, url := range o.Endpoints {
 		e := &endpoint{Options: &o, url: strings.TrimSuffix(url, "/"), container: container, client: client}
 		r.endpoints = append(r.endpoints, e)
-		if o.API == "swift" {
-			if err := e.authenticate(ctx); err != nil {
-				return nil, err
-			}
+		if err := e.connect(ctx, own); err != nil {
+			return nil, err
 		}
 	}
 	uncanceled := context.WithoutCancel(ctx)

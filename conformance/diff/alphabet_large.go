@@ -184,7 +184,7 @@ func versionsListing(g *gen) Request {
 func versionsSet(g *gen) Request {
 	h := pick(g, Header{"X-Versions-Enabled", "false"}, Header{"X-Versions-Enabled", "true"}, Header{"X-Versions-Enabled", "x"}, Header{"X-Versions-Enabled", ""},
 		Header{"X-Versions-Location", "{c1}"}, Header{"X-History-Location", "{c1}"}, Header{"X-Versions-Location", ""}, Header{"X-Remove-Versions-Location", "x"},
-		Header{"X-Versions-Location", "{c1}/x"}, Header{"X-Versions-Mode", "stack"}, Header{"X-Remove-History-Location", "x"}, Header{"X-Versions-Location", "%ff"})
+		Header{"X-Versions-Location", "{c1}/x"}, Header{"X-Versions-Mode", "stack"}, Header{"X-Remove-History-Location", "x"}, Header{"X-Versions-Location", "{c1}%ff"})
 	r := post("/v1/{acct}/{c0}", h)
 	r.Method = pick(g, "POST", "POST", "PUT")
 	return r

@@ -30,7 +30,7 @@ func bulkDelete(g *gen) Request {
 	r := Request{Method: pick(g, "POST", "POST", "POST", "DELETE"), Target: "/v1/{acct}" + pick(g, "", "", "", "/", "/{c0}", "/{c0}/o") + "?bulk-delete" + pick(g, "", "", "=1", "&multipart-manifest=delete"), User: g.user(), Feature: "bulk"}
 	var lines []string
 	for range g.index(4) {
-		lines = append(lines, pick(g, "{c0}/a", "/{c0}/a", "{c0}/b/1", "{c0}/%C3%BC", "{c0}/\u00fc", "{c0}/none", "{c0}", "/{c0}/", "{c1}", "{c2}/x", "", "/", " {c0}/b/2 ", "{c0}/%ff", "{c0}/o?version-id=x", "{c0}/z%20z", strings.Repeat("n", 300), "{c0}/"+strings.Repeat("n", 1100), "//{c0}/o"))
+		lines = append(lines, pick(g, "{c0}/a", "/{c0}/a", "{c0}/b/1", "{c0}/%C3%BC", "{c0}/\u00fc", "{c0}/none", "{c0}", "/{c0}/", "{c1}", "{c2}/x", "", "/", " {c0}/b/2 ", "{c0}/%ff", "{c0}/o?version-id=x", "{c0}/z%20z", "{c2}"+strings.Repeat("n", 300), "{c0}/"+strings.Repeat("n", 1100), "//{c0}/o"))
 	}
 	r.Body = strings.Join(lines, pick(g, "\n", "\n", "\r\n")) + pick(g, "", "\n")
 	r.Header = g.someHeaders(2, []Header{{"Accept", "application/json"}, {"Accept", "application/xml"}, {"Accept", "text/xml"}, {"Accept", "text/plain"}, {"Accept", "bad"}, {"Content-Type", "text/plain"}, {"Content-Type", "a/b"}})
@@ -137,8 +137,8 @@ func corsRequest(g *gen) Request {
 func oddPath(g *gen) Request {
 	return Request{Method: pick(g, "GET", "GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"), User: g.user(),
 		Target: pick(g, "/", "//", "/v1", "/v1/", "/v1//", "//v1/{acct}", "/v2/{acct}", "/v1.0/{acct}/{c0}/{p}o", "/v1/{acct}//", "/v1/{acct}//o", "/v1//{c0}/o", "/v1/{acct}/{c0}//", "/v1/{acct}/{c0}//{p}o", "/v1/{acct}/{c0}/{p}o/", "/v1/{acct}/{c0}/{p}o//",
-			"/v1/{acct}/{c2}.", "/v1/{acct}/{c0}/{p}/../x", "/v1/{acct}/{c0}/./{p}", "/v1/{acct}/%2E%2E/x", "/v1/AUTH_/c", "/v1/AUTH_none", "/v1/AUTH_none/c/o", "/v1/SERVICE_test/c", "/v1/none/c", "/v1/.auth/c", "/v1/{acct}/"+strings.Repeat("n", 257),
-			"/v1/{acct}/{c0}/{p}"+strings.Repeat("n", 1024), "/v1/{acct}/{c0}/"+strings.Repeat("n", 1025), "/v1/AUTH_"+strings.Repeat("n", 300)+"/c", "/v1/{acct}/{c2}"+strings.Repeat("%C3%BC", 200), "/info", "/info/", "/infox", "/healthcheck", "/healthcheck/", "/crossdomain.xml", "/auth", "/auth/", "/auth/v1", "/auth/v1.0/", "/endpoints/{acct}", "/recon/version", "/v1/{acct}?", "/v1/{acct}/{c0}/{p}o?", "/V1/{acct}", "/v1/{acct}/{c0}/{p}o#x", "/v1/{acct}/{c0}/{p}o;x", "/v1/{acct}/{c0}/{p}a+b", "/v1/auth_test", "/favicon.ico", "/robots.txt", "v1/{acct}", "*", "/v1/{acct}/{c0}/{p}o?&&", "/v1/{acct}/{c0}?limit=5&limit=6")}
+			"/v1/{acct}/{c2}.", "/v1/{acct}/{c0}/{p}/../x", "/v1/{acct}/{c0}/./{p}", "/v1/{acct}/%2E%2E/x", "/v1/AUTH_/{c2}", "/v1/AUTH_{c2}", "/v1/AUTH_{c2}/c/o", "/v1/SERVICE_test/{c2}", "/v1/{c2}/c", "/v1/.auth/{c2}", "/v1/{acct}/{c2}"+strings.Repeat("n", 257),
+			"/v1/{acct}/{c0}/{p}"+strings.Repeat("n", 1024), "/v1/{acct}/{c0}/"+strings.Repeat("n", 1025), "/v1/AUTH_{c2}"+strings.Repeat("n", 300)+"/c", "/v1/{acct}/{c2}"+strings.Repeat("%C3%BC", 200), "/info", "/info/", "/infox", "/healthcheck", "/healthcheck/", "/crossdomain.xml", "/auth", "/auth/", "/auth/v1", "/auth/v1.0/", "/endpoints/{acct}", "/recon/version", "/v1/{acct}?", "/v1/{acct}/{c0}/{p}o?", "/V1/{acct}", "/v1/{acct}/{c0}/{p}o#x", "/v1/{acct}/{c0}/{p}o;x", "/v1/{acct}/{c0}/{p}a+b", "/v1/auth_test", "/favicon.ico", "/robots.txt", "v1/{acct}", "*", "/v1/{acct}/{c0}/{p}o?&&", "/v1/{acct}/{c0}?limit=5&limit=6")}
 }
 
 func oddVerb(g *gen) Request {
@@ -153,7 +153,7 @@ func oddEscape(g *gen) Request {
 		target = "/v1/{acct}/{c2}" + name + pick(g, "", "/o")
 	}
 	if g.oneIn(8) {
-		target = pick(g, "/v1/AUTH_"+name, "/v1/{acct}/{c0}?prefix={p}"+name, "/v1/{acct}/{c0}?marker={p}"+name+"&prefix={p}", "/v1/{acct}/{c0}?"+name+"&prefix={p}", "/"+name)
+		target = pick(g, "/v1/AUTH_{c2}"+name, "/v1/{acct}/{c0}?prefix={p}"+name, "/v1/{acct}/{c0}?marker={p}"+name+"&prefix={p}", "/v1/{acct}/{c0}?"+name+"&prefix={p}", "/"+name)
 	}
 	r := Request{Method: pick(g, "GET", "PUT", "PUT", "PUT", "HEAD", "POST", "DELETE"), User: g.user(), Target: target}
 	if g.oneIn(3) {

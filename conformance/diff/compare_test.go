@@ -312,28 +312,3 @@ func TestHead(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
-
-// TestDeletesSharedAccount checks the detection of requests that would delete the account that
-// all sequences use.
-func TestDeletesSharedAccount(t *testing.T) {
-	for _, tt := range []struct {
-		name    string
-		r       Request
-		private bool
-		want    bool
-	}{
-		{"administrator", Request{Method: "DELETE", Target: "/v1/{acct}", User: Admin}, false, true},
-		{"with a slash", Request{Method: "DELETE", Target: "/v1/{acct}/?x=y", User: Admin}, false, true},
-		{"owner, who may not", Request{Method: "DELETE", Target: "/v1/{acct}", User: Owner}, false, false},
-		{"its own account", Request{Method: "DELETE", Target: "/v1/{acct}", User: Admin}, true, false},
-		{"a container", Request{Method: "DELETE", Target: "/v1/{acct}/c", User: Admin}, false, false},
-		{"bulk", Request{Method: "DELETE", Target: "/v1/{acct}?bulk-delete", User: Admin, Body: "c/o\n\n"}, false, false},
-		{"bulk, of a slash", Request{Method: "POST", Target: "/v1/{acct}?bulk-delete", User: Admin, Body: "c/o\r\n / \r\n"}, false, true},
-		{"bulk, of two", Request{Method: "POST", Target: "/v1/{acct}/c?bulk-delete=1", User: Admin, Body: "//"}, false, true},
-		{"bulk, of a slash, by the owner", Request{Method: "POST", Target: "/v1/{acct}?bulk-delete", User: Owner, Body: "/"}, false, false},
-	} {
-		if s := (Sequence{Private: tt.private}); s.deletesSharedAccount(&tt.r) != tt.want {
-			t.Errorf("%s: %t", tt.name, !tt.want)
-		}
-	}
-}

@@ -79,6 +79,8 @@ type Response struct {
 	Body    string
 	// Failure explains why no complete response was received.
 	Failure string
+	// Withheld is set if the request was not sent, because it could change what the run has not created.
+	Withheld bool
 }
 
 // Get returns the value of a header, or "" if it is missing.
@@ -137,22 +139,6 @@ func (r *Request) Kind() string {
 		return "container"
 	}
 	return "object"
-}
-
-// deletesSharedAccount reports whether r would delete the account that the sequence shares
-// with others, which would break all later sequences. A bulk delete does so with a line that
-// contains only slashes.
-func (s *Sequence) deletesSharedAccount(r *Request) bool {
-	if s.Private || r.User != Admin {
-		return false
-	}
-	if _, query, _ := strings.Cut(r.Target, "?"); strings.Contains(query, "bulk-delete") {
-		return slices.ContainsFunc(strings.Split(r.Body, "\n"), func(line string) bool {
-			line = strings.TrimSpace(line)
-			return line != "" && strings.Trim(line, "/") == ""
-		})
-	}
-	return r.Method == "DELETE" && r.Kind() == "account"
 }
 
 // key returns a string that is equal for differences that probably have the same cause.

@@ -10,8 +10,6 @@ import (
 	"sync"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	"apus/conformance/target"
 )
 
@@ -185,40 +183,17 @@ func TestRunFailsIfContainersCannotBeCreated(t *testing.T) {
 	}
 }
 
-func TestSharedAccountIsNeverDeleted(t *testing.T) {
-	for _, tt := range []struct {
-		private bool
-		target  string
-		want    string // user who ends up sending the request
-	}{
-		{false, "/v1/{acct}", Owner}, {false, "/v1/{acct}/?x", Owner}, {true, "/v1/{acct}", Admin}, {false, "/v1/{acct}/c", Admin}, {false, "/v1/{acct}?bulk-delete", Admin},
-	} {
-		r := Request{Method: "DELETE", Target: tt.target, User: Admin}
-		th := theme{name: "x", private: tt.private, shared: true, ops: []op{func(*gen) Request { return r }}}
-		s := rapid.Custom(func(t *rapid.T) Sequence { return (&gen{t}).sequence(1, th, nil) }).Example(1)
-		if got := s.Requests[0].User; got != tt.want {
-			t.Errorf("%+v: DELETE %s is %s's", th.private, tt.target, got)
-		}
-	}
-	// Removing parameters while shrinking must not produce such a request either.
-	deleted := func(r *http.Request, _, _ http.Header) int {
-		if r.Method == "DELETE" && r.URL.RawQuery == "" {
+func TestRequestsForOthersAreWithheld(t *testing.T) {
+	onlyOwn := func(r *http.Request, _, _ http.Header) int {
+		if r.Method == "DELETE" && strings.Count(strings.TrimRight(r.URL.Path, "/"), "/") == 2 && strings.Contains(r.URL.Path, "AUTH_test") {
 			t.Errorf("DELETE %s", r.URL)
 		}
-		return 503
+		return 0
 	}
-	r := &runner{a: endpoint(t, nil), b: endpoint(t, deleted), o: Options{Table: []KnownDifference{}}}
-	for _, e := range []*target.Target{r.a, r.b} {
-		if err := e.Authenticate(context.Background()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	w := r.worker()
-	defer w.close()
-	s := Sequence{Requests: []Request{{Method: "DELETE", Target: "/v1/{acct}?bulk-delete&x=y", User: Admin}}}
-	small := w.shrink(context.Background(), s, w.runOnBoth(context.Background(), s, 0))
-	if got := small.sequence.Requests[0].Target; got != "/v1/{acct}?bulk-delete" {
-		t.Errorf("became %s", got)
+	o := Options{Sequences: 100, Seed: 1, Match: []string{"bulk"}, Jobs: 4, Table: []KnownDifference{}}
+	stats, findings, err := Run(t.Context(), endpoint(t, onlyOwn), endpoint(t, onlyOwn), o)
+	if err != nil || len(findings) > 0 || stats.Withheld == 0 {
+		t.Errorf("%+v, %d findings, %v", stats, len(findings), err)
 	}
 }
 

@@ -163,9 +163,6 @@ func (g *gen) sequence(number int, t theme, everything []op) Sequence {
 		}
 		r := o(g)
 		r.Feature = orElse(r.Feature, t.name)
-		if s.deletesSharedAccount(&r) {
-			r.User = Owner // the owner may not delete the account
-		}
 		s.Requests = append(s.Requests, r)
 	}
 	return s

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"apus/conformance/scope"
 )
 
 const (
@@ -85,6 +87,9 @@ func (w *rawClient) try(ctx context.Context, r *Request, host, token string) (*R
 		text += payload(r)
 	}
 	_, sendErr := io.WriteString(w.conn, text)
+	if errors.Is(sendErr, scope.ErrWithheld) {
+		return &Response{Withheld: true, Failure: scope.ErrWithheld.Error()}, nil
+	}
 	a := &Response{}
 	if expects && sendErr == nil {
 		_ = w.conn.SetReadDeadline(time.Now().Add(continueTimeout))

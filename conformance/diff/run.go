@@ -3,11 +3,11 @@ package diff
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"apus/conformance/scope"
 	"apus/conformance/target"
 )
 
@@ -32,6 +32,8 @@ type Options struct {
 // Stats contains the statistics of a run.
 type Stats struct {
 	Sequences, Requests int
+	// Withheld requests were not sent, because they could change what the run has not created.
+	Withheld int
 	// Clean sequences had no unexplained difference.
 	Clean int
 	// Unsteady sequences differed once, but not when repeated slowly.
@@ -61,7 +63,7 @@ type runner struct {
 
 // host is the Host header sent to both endpoints, so that the URLs in their responses are
 // equal.
-const host = "swift.test"
+const host = scope.NeutralHost
 
 // Run compares endpoint a with endpoint b. Both need credentials for the owner, and should
 // have them for the other users too: requests from a user without credentials are sent without
@@ -73,13 +75,14 @@ func Run(ctx context.Context, a, b *target.Target, o Options) (Stats, []*Finding
 	o.MaxFindings = max(o.MaxFindings, 1)
 	o.First = max(o.First, 1)
 	o.Jobs = max(o.Jobs, 1)
-	r := &runner{a: a, b: b, o: o, run: fmt.Sprintf("%08x", rand.Uint32()), findings: map[string]*Finding{}}
-	r.stats = Stats{Explained: map[string]int{}, Features: map[string]int{}, Statuses: map[int]int{}}
 	for _, t := range []*target.Target{a, b} {
 		if err := t.Authenticate(ctx); err != nil {
-			return r.stats, nil, err
+			return Stats{}, nil, err
 		}
 	}
+	own := scope.New("")
+	r := &runner{a: own.Swift(a), b: own.Swift(b), o: o, run: own.Name(), findings: map[string]*Finding{}}
+	r.stats = Stats{Explained: map[string]int{}, Features: map[string]int{}, Statuses: map[int]int{}}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var next atomic.Int64
@@ -251,8 +254,12 @@ func (r *runner) count(s Sequence, res result, unsteady bool) *Finding {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stats.Sequences++
-	r.stats.Requests += len(res.a)
 	for i := range res.a {
+		if res.b[i].Withheld {
+			r.stats.Withheld++
+			continue
+		}
+		r.stats.Requests++
 		r.stats.Features[s.Requests[i].Feature]++
 		r.stats.Statuses[res.b[i].Status]++
 	}

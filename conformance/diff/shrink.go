@@ -65,11 +65,6 @@ func (z *shrinker) try(s Sequence) {
 	if z.trialsLeft == 0 || z.ctx.Err() != nil || same(s, z.smallest.sequence) {
 		return
 	}
-	for i := range s.Requests {
-		if s.deletesSharedAccount(&s.Requests[i]) {
-			return // shrinking turned a request, such as a bulk delete, into an account DELETE
-		}
-	}
 	z.trialsLeft--
 	res := z.w.runOnBoth(z.ctx, s, slowPause/3)
 	if len(res.a) == len(s.Requests) && res.key == z.smallest.key {

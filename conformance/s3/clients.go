@@ -186,12 +186,14 @@ func routeCases() []Case {
 	for _, name := range []string{"healthcheck", "info", "auth", "recon", "endpoints", "crossdomain.xml", "minio", "v1.0", "v2-assets"} {
 		want := fmt.Sprintf("a bucket named %s works, or is rejected at creation", name)
 		cases = append(cases, Case{"route-" + strings.ReplaceAll(name, ".", "-"), "PUT", "container", "names", want, func(e *Env) {
-			made := e.do("PUT", name)
+			made := e.createNamed(name, "a", "health/live", "form")
+			if made == nil {
+				e.Skip("the endpoint may have a bucket %s already", name)
+			}
 			if made.code != http.StatusOK {
-				made.status(400, 403, 409) // on a shared endpoint the name may be taken
+				made.status(400, 403, 409)
 				return
 			}
-			defer e.remove(name)
 			for _, key := range []string{"a", "health/live"} {
 				e.do("GET", e.put(name, key, "x")).status(200).wantBody("x")
 			}

@@ -6,9 +6,11 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
+	"apus/conformance/scope"
 	"apus/conformance/suite"
 	"apus/conformance/target"
 )
@@ -17,6 +19,7 @@ import (
 // expectation ends the case.
 type Env struct {
 	*suite.Trial
+	scope       *scope.Scope  // what the run may change
 	user        *target.User  // user who signs the requests
 	clockOffset time.Duration // offset of the endpoint's clock from the local one
 	serial      *int          // number of bucket names generated so far
@@ -97,6 +100,44 @@ func (e *Env) bucket(opts ...option) string {
 	e.do("PUT", name, opts...).status(http.StatusOK)
 	e.Later(func() { e.remove(name) })
 	return name
+}
+
+// createNamed sends CreateBucket for a name that is not of the run's making, or returns nil if that may be taken. The response
+// cannot tell: in us-east-1, Amazon returns 200 for a bucket that the caller has already. When the case ends, a bucket that was created
+// loses the given keys, and is deleted if it is then empty.
+func (e *Env) createNamed(name string, keys ...string) *response {
+	if !e.isVacant(name) {
+		return nil
+	}
+	e.Later(e.scope.Claim(name))
+	created := e.do("PUT", name)
+	if created.code != http.StatusOK {
+		return created
+	}
+	if len(e.do("GET", name).nodes("Contents")) > 0 { // another client was faster
+		return nil
+	}
+	e.Later(func() {
+		for _, key := range keys {
+			e.do("DELETE", name+"/"+key)
+		}
+		e.Eventually("the bucket is deleted", func() bool { return e.do("DELETE", name).code != http.StatusConflict })
+	})
+	return created
+}
+
+// isVacant reports whether no bucket has a name. It asks in two ways, because the list of buckets may lag behind or lack those of
+// other accounts, and another service of the endpoint may respond at the bucket's path.
+func (e *Env) isVacant(name string) bool {
+	own := e.do("GET", "").status(http.StatusOK)
+	if slices.Contains(own.texts("Buckets/Bucket/Name"), name) || own.value("ContinuationToken") != "" {
+		return false
+	}
+	listing := e.do("GET", name)
+	if listing.code == http.StatusOK {
+		return !strings.Contains(listing.text, "ListBucketResult")
+	}
+	return listing.code == http.StatusNotFound || listing.code == http.StatusBadRequest
 }
 
 // remove empties and deletes a bucket.

@@ -16,6 +16,7 @@ import (
 	"sort"
 	"time"
 
+	"apus/conformance/scope"
 	"apus/conformance/suite"
 	"apus/conformance/target"
 )
@@ -42,15 +43,17 @@ func groups() [][]Case {
 }
 
 // Cases returns all cases, sorted by ID.
-func Cases() []suite.Case { return casesFor(0) }
+func Cases() []suite.Case { return casesFor(nil, 0) }
 
-// casesFor returns the cases for an endpoint whose clock is ahead of the local one by the
-// given offset.
-func casesFor(ahead time.Duration) (all []suite.Case) {
+// casesFor returns the cases of a run against an endpoint whose clock is ahead of the local one
+// by the given offset.
+func casesFor(own *scope.Scope, ahead time.Duration) (all []suite.Case) {
 	for _, group := range groups() {
 		for _, c := range group {
 			all = append(all, suite.Case{ID: c.ID, Verb: c.Verb, Resource: c.Resource, Feature: c.Feature, Want: c.Want, Judge: func(t *suite.Trial) {
-				c.run(newEnv(t, ahead))
+				e := newEnv(t, ahead)
+				e.scope = own
+				c.run(e)
 			}})
 		}
 	}
@@ -66,7 +69,9 @@ func Run(ctx context.Context, t *target.Target, o suite.Options) ([]suite.Result
 	if err != nil {
 		return nil, err
 	}
-	return suite.Run(ctx, t, info, casesFor(ahead), o)
+	own := scope.New(o.Name)
+	o.Name = own.Name()
+	return suite.Run(ctx, own.S3(t), info, casesFor(own, ahead), o)
 }
 
 // connect verifies the credentials, and returns GET /info and the offset of the endpoint's

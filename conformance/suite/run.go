@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"apus/conformance/target"
 )
@@ -24,17 +22,14 @@ type Options struct {
 	// Done, if not nil, is called with each result as it arrives, from one goroutine at a
 	// time.
 	Done func(Result)
-	// Name distinguishes this run's resources from those of other runs on the same endpoint.
-	// It defaults to the current time.
+	// Name distinguishes this run's resources from all others on the endpoint. If it is empty, the
+	// API's Run function draws one, as package scope describes.
 	Name string
 }
 
 // Run runs the cases that the options select, and returns the results in the order of cases.
 // If the context is canceled, it returns the results so far with the context's error.
 func Run(ctx context.Context, t *target.Target, info map[string]any, cases []Case, o Options) ([]Result, error) {
-	if o.Name == "" {
-		o.Name = strconv.FormatInt(time.Now().UnixNano(), 36)
-	}
 	picked, err := o.Select(cases)
 	if err != nil {
 		return nil, err

@@ -47,6 +47,7 @@ type Trial struct {
 	Ctx    context.Context
 	Target *target.Target
 	Info   map[string]any // decoded response to GET /info
+	Run    string         // the name of the run, which the name of every resource that the case changes must contain
 	Prefix string         // prefix for the names of the resources that the case creates
 
 	cleanup []func()
@@ -66,7 +67,7 @@ const cleanupTimeout = time.Minute
 func (c Case) Run(ctx context.Context, t *target.Target, info map[string]any, run string) Result {
 	started := time.Now()
 	res := Result{Case: c, ID: c.ID, Verdict: Passed}
-	trial := &Trial{Ctx: ctx, Target: t, Info: info, Prefix: "conform-" + run + "-" + c.ID}
+	trial := &Trial{Ctx: ctx, Target: t, Info: info, Run: run, Prefix: "conform-" + run + "-" + c.ID}
 	if s := guard(func() { c.Judge(trial) }); s != nil {
 		res.Verdict, res.Message = s.verdict, s.message
 	}
