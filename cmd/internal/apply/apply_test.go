@@ -129,13 +129,13 @@ func TestChanges(t *testing.T) {
 		{false, "targets: {hook: {url: 'http://127.0.0.1:9/b', token: {env: OTHER}}}", "~ target hook: token, url"},
 		{false, "targets: {hook: {url: 'http://127.0.0.1:9/b'}, shared: {url: 'http://127.0.0.1:9', accounts: [test, other]}}", "+ target shared"},
 		{false, "buckets: {data: {versioning: true, quota: 1GB, tags: {a: b}, lifecycle: {expireDays: 1}, notifications: {target: hook, events: 's3:ObjectRemoved:*'}}}",
-			"+ bucket data: versioning enabled|+ bucket data: quota|+ bucket data: tags|+ bucket data: lifecycle|+ bucket data: notifications"},
-		{false, "buckets: {data: {tags: , lifecycle: {expireDays: 2}}}", "- bucket data: tags|~ bucket data: lifecycle"},
+			"+ bucket data: versioning enabled|+ bucket data: quota|+ bucket data: tags|+ bucket data: lifecycle (expires objects in the whole bucket)|+ bucket data: notifications"},
+		{false, "buckets: {data: {tags: , lifecycle: {expireDays: 2}}}", "- bucket data: tags|~ bucket data: lifecycle (expires objects in the whole bucket)"},
 		{false, "users: {u: {groups: }}", "- user u: groups g"},
 		{true, "groups: {}", "- group g"},
 		{true, "{targets: {}, buckets: {data: {" + forLate + "}}}", "- bucket data: quota|- bucket data: lifecycle|- bucket data: notifications|- target hook"},
 		{true, "buckets: {}", ""},
-		{true, "users:", ""},
+		{false, "users:", ""},
 	} {
 		assert.Equal(t, step.want, strings.Join(w.applyFile(save(t, step.file), step.prune), "|"), step.file)
 	}
@@ -150,6 +150,42 @@ func TestChanges(t *testing.T) {
 	assert.Equal(t, []string{"policy p", "user u", "role r"}, plan.Unlisted)
 	assert.Equal(t, []string{"- user late: keys late", "- user u", "- role r", "- policy p"}, w.prune("{users: {late: }, roles: {}, policies: {}}"))
 	assert.Contains(t, w.export(), "data:\n    versioning: enabled\n")
+}
+
+func TestPlanShowsValues(t *testing.T) {
+	t.Parallel()
+	w := start(t, aio.Config{})
+	w.env["URL"] = "http://u:first-secret@127.0.0.1:9"
+	for _, step := range []struct{ file, want string }{
+		{`buckets: {data: {quota: 1GiB, lifecycle: [{prefix: "!trash/", expireDays: 7}, {prefix: " \n", noncurrentDays: 1}], tags: {a: b}}}`, `
++ bucket data
++ bucket data: quota = 1GiB
++ bucket data: tags = {a: b}
++ bucket data: lifecycle = [{id: rule-1, prefix: '!trash/', expireDays: 7}, {id: rule-2, prefix: " \n", noncurrentDays: 1}]`},
+		{`buckets: {data: {quota: 0, tags: , lifecycle: {id: all, expireDays: 7}, objectLock: true, retention: {mode: compliance, years: 1}}}`, `
++ bucket data: versioning enabled
++ bucket data: objectLock with retention = {mode: compliance, years: 1}
+~ bucket data: quota = 0 (was 1GiB)
+- bucket data: tags (was {a: b})
+~ bucket data: lifecycle (expires objects in the whole bucket) = [{id: all, expireDays: 7}] (was [{id: rule-1, prefix: '!trash/', expireDays: 7}, {id: rule-2, prefix: " \n", noncurrentDays: 1}])`},
+		{"{targets: {hook: {url: {env: URL}}}, users: {u: {path: /a/, buckets: {data: read-only}, inline: {i: " + allowAll + "}, keys: {key: {secret: {env: SECRET}}}}}}", `
++ target hook = {url: {env: URL}, accounts: [test]}
++ user u = {path: /a/}
++ user u: buckets data = {data: read-only}
++ user u: inline i = {Statement: {Effect: Allow, Action: 's3:*', Resource: '*'}}
++ user u: keys key = {secret: {env: SECRET}}`},
+		{"users: {u: {buckets: {data: read-write}}}", `
+~ user u: buckets data = {data: read-write} (was {data: read-only})`},
+	} {
+		plan, err := w.planFile(save(t, step.file), false)
+		require.NoError(t, err)
+		var text strings.Builder
+		for _, c := range plan.Changes() {
+			fmt.Fprint(&text, "\n", c)
+		}
+		assert.Equal(t, step.want, text.String())
+		w.apply(step.file)
+	}
 }
 
 // Each error that depends on the store is found before the first change.
@@ -183,6 +219,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		{w, false, "users:\n  u: {policies: read-only}", ":2: the account has a policy read-only of its own"},
 		{w, false, "users:\n  boss:\n    keys: {one: , two: }", ":3: the user boss can have 2 keys, and has boss"},
 		{w, false, "targets:\n  hook: {url: 'http://127.0.0.1:9/new'}", ":2: a change of the target hook would remove its token"},
+		{w, true, "buckets: {}\nusers:", ":2: the section users has no entries"},
 		{w, true, "targets: {}", ": the target hook cannot be pruned while the bucket locked has a rule"},
 		{w, true, "policies: {}", ": the policy p cannot be pruned while the user boss has it"},
 		{w, true, "groups: {}", ": the group g cannot be pruned while the user boss is in it"},

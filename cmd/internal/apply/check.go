@@ -105,6 +105,9 @@ func (t *Target) check(e *FileError, name string) {
 	} else if t.has("accounts") && len(t.Accounts) == 0 {
 		e.add(t.at("accounts"), `accounts is empty; list those that may use the target, or "*"`)
 	}
+	if scheme, _, _ := strings.Cut(strings.ToLower(t.URL.text), "://"); t.CA.text != "" && strings.HasSuffix(scheme, "http") {
+		e.add(t.at("ca"), "ca needs a url with TLS, and this one begins with %s://; change the url, or remove ca", scheme)
+	}
 	requireHidden(e, &t.source, "token", t.Token)
 	t.isStore = strings.HasPrefix(strings.ToLower(t.URL.text), "s3")
 }

@@ -3,28 +3,30 @@ package apply
 import (
 	"cmp"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 
 	"apus/impl/lib/textfile"
 )
 
+// The first three limits keep the memory for any file within a few hundred MiB.
 const (
-	maxFile = 64 << 20
-	// maxValues and maxDepth bound what aliases can expand to.
-	maxValues, maxDepth = 5_000_000, 64
-	maxProblems         = 20
+	maxFile = 8 << 20
+	// maxEntries bounds the tree of the parser, which takes 200 bytes for a value that can take one in the text.
+	maxEntries = 400_000
+	// maxValues and maxDepth bound what aliases and other files can expand to. A text counts as a value for each bytesPerValue.
+	maxValues, bytesPerValue = 2_000_000, 16
+	maxDepth                 = 64
+	// Of the first maxProblems that are found, an error shows the shownProblems with the lowest lines.
+	maxProblems, shownProblems = 10_000, 20
 )
 
 // FileError lists the errors in a file, each with its line. Nothing has been changed.
@@ -39,7 +41,9 @@ type problem struct {
 }
 
 func (e *FileError) add(line int, format string, args ...any) {
-	e.problems = append(e.problems, problem{line, fmt.Sprintf(format, args...)})
+	if len(e.problems) < maxProblems {
+		e.problems = append(e.problems, problem{line, fmt.Sprintf(format, args...)})
+	}
 }
 
 func (e *FileError) orNil() error {
@@ -53,11 +57,11 @@ func (e *FileError) orNil() error {
 
 func (e *FileError) Error() string {
 	var lines []string
-	for _, p := range e.problems[:min(len(e.problems), maxProblems)] {
+	for _, p := range e.problems[:min(len(e.problems), shownProblems)] {
 		lines = append(lines, position(e.name, p.line)+": "+p.text)
 	}
 	if more := len(e.problems) - len(lines); more > 0 {
-		lines = append(lines, fmt.Sprintf("and %d more errors", more))
+		lines = append(lines, fmt.Sprintf("and at least %d more errors", more))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -85,7 +89,7 @@ func (s *source) at(setting string, item ...any) int {
 
 // Load reads a file, with the variables and files that it names, and checks all that does not depend on the store.
 func Load(name string, getenv func(string) string) (*File, error) {
-	d := &decoder{name: name, getenv: getenv, dir: filepath.Dir(name)}
+	d := &decoder{name: name, getenv: getenv, dir: filepath.Dir(name), aliased: map[*yaml.Node]bool{}}
 	f := &File{name: name}
 	if text, err := readText(name); err != nil {
 		d.add(0, "%v", err)
@@ -109,7 +113,7 @@ func readText(name string) (string, error) {
 	if err != nil {
 		return "", err
 	} else if len(raw) > maxFile {
-		return "", fmt.Errorf("%s is larger than %d MiB; split it", name, maxFile>>20)
+		return "", fmt.Errorf("%s is larger than %d MiB; split it into several files", name, maxFile>>20)
 	}
 	text, err := textfile.Decode(string(raw))
 	if err != nil {
@@ -124,66 +128,38 @@ type decoder struct {
 	getenv        func(string) string
 	dir           string
 	values, depth int
-}
-
-var (
-	oddIndentation = regexp.MustCompile(`^ *([\t\x{a0}\x{2000}-\x{200b}\x{3000}])`)
-)
-
-// parse returns the root of the only document in a text, or nil.
-func (d *decoder) parse(text string) *yaml.Node {
-	var doc, next yaml.Node
-	in := yaml.NewDecoder(strings.NewReader(text))
-	err := in.Decode(&doc)
-	if err == nil {
-		if err = in.Decode(&next); err == nil && !isNull(next.Content[0]) {
-			d.add(next.Line, "a second document begins here; remove the line with ---")
-			return nil
-		}
-	}
-	failed := err != nil && !errors.Is(err, io.EOF)
-	for i, line := range strings.Split(text, "\n") {
-		if m := oddIndentation.FindStringSubmatch(line); m != nil && (failed || m[1] != "\t") { // JSON can have tabs
-			d.add(i+1, "the line is indented with %s; YAML needs spaces", cmp.Or(map[string]string{"\t": "a tab"}[m[1]], fmt.Sprintf("the character %U", []rune(m[1])[0])))
-			return nil
-		} else if !utf8.ValidString(line) {
-			d.add(i+1, "the line is not valid UTF-8; save the file in that encoding")
-			return nil
-		}
-	}
-	switch syntax, _ := errors.AsType[*yaml.LoadError](err); {
-	case syntax != nil && strings.HasPrefix(syntax.Message, "unknown anchor"): // the message has the value, which may be a secret
-		d.add(syntax.Mark.Line, "a value that begins with * is an alias, but no anchor has its name; define one, or quote the value")
-	case syntax != nil && syntax.ContextMark.Line > 0 && syntax.ContextMark.Line != syntax.Mark.Line:
-		d.add(syntax.Mark.Line, "this is not valid YAML: %s, %s from line %d", syntax.Message, syntax.ContextMsg, syntax.ContextMark.Line)
-	case syntax != nil:
-		d.add(syntax.Mark.Line, "this is not valid YAML: %s", syntax.Message)
-	case failed:
-		d.add(0, "this is not valid YAML: %v", err)
-	case len(doc.Content) == 0 || isNull(doc.Content[0]):
-		d.add(0, "the file is empty; give it a section such as buckets or users")
-	default:
-		return doc.Content[0]
-	}
-	return nil
+	// aliased holds the nodes for which an alias stands.
+	aliased map[*yaml.Node]bool
 }
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
+// spend counts values that a line stands for, and reports whether the file is still within its limit.
+func (d *decoder) spend(values, line int) bool {
+	if d.values > maxValues {
+		return false
+	}
+	if d.values += values; d.values > maxValues {
+		d.add(line, "the file has more than %d values or %d MiB of text, counting what aliases and {file: PATH} stand for; split it into several files",
+			maxValues, maxValues*bytesPerValue>>20)
+		return false
+	}
+	return true
+}
+
 // enter returns the node that n stands for, or nil if the file exceeds a limit. Unless it is nil, the caller calls leave.
 func (d *decoder) enter(n *yaml.Node) *yaml.Node {
-	if d.values++; d.values > maxValues {
-		if d.values == maxValues+1 {
-			d.add(n.Line, "the file has more than %d values, counting those of aliases; split it", maxValues)
-		}
+	target := cmp.Or(n.Alias, n)
+	if !d.spend(1+len(target.Value)/bytesPerValue, n.Line) {
 		return nil
-	} else if d.depth == maxDepth {
+	}
+	if d.depth == maxDepth {
 		d.add(n.Line, "the values are nested more than %d deep; look for an alias within its own anchor", maxDepth)
 		d.values = maxValues + 1
 		return nil
 	}
 	d.depth++
-	return cmp.Or(n.Alias, n)
+	return target
 }
 
 func (d *decoder) leave() { d.depth-- }
@@ -224,6 +200,9 @@ func (d *decoder) decode(n *yaml.Node, v reflect.Value, what string, line int) {
 		}
 	case reflect.Slice:
 		items := itemsOf(n)
+		if !d.spend(len(items), n.Line) {
+			return
+		}
 		v.Set(reflect.MakeSlice(v.Type(), len(items), len(items)))
 		for i, item := range items {
 			d.decode(item, v.Index(i), "an item of "+what, item.Line)
@@ -261,44 +240,71 @@ func (d *decoder) decodeScalar(n *yaml.Node, v reflect.Value, what string) {
 	}
 }
 
-func (d *decoder) decodeStruct(n *yaml.Node, v reflect.Value, what string, line int) {
-	var names []string
-	fields := map[string][]int{}
-	for _, f := range reflect.VisibleFields(v.Type()) {
+// anchorsPrefix begins the names of the sections that only hold anchors, as in compose files.
+const anchorsPrefix = "x-"
+
+// settingsOf returns the fields of a struct by their names in a file, and those names in order.
+func settingsOf(t reflect.Type) (fields map[string]reflect.StructField, names []string) {
+	fields = map[string]reflect.StructField{}
+	for _, f := range reflect.VisibleFields(t) {
 		if name, _, _ := strings.Cut(f.Tag.Get("yaml"), ","); name != "" && name != "-" {
-			names, fields[name] = append(names, name), f.Index
+			names, fields[name] = append(names, name), f
 		}
 	}
+	return fields, names
+}
+
+func (d *decoder) decodeStruct(n *yaml.Node, v reflect.Value, what string, line int) {
 	from := source{line, map[string]int{}}
-	_, isFile := v.Addr().Interface().(*File)
+	file, isFile := v.Addr().Interface().(*File)
 	entry, isEntry := v.Addr().Interface().(interface{ origin() *source })
-	isRule := !isFile && !isEntry
-	for _, p := range d.pairs(n, what) {
-		if isFile && strings.HasPrefix(p.key, "x-") { // a place for anchors, as in compose files
-			continue
-		} else if fields[p.key] == nil {
-			d.add(p.line, "%s has no setting %+.64q; use one of %s", what, p.key, strings.Join(names, ", "))
-			continue
-		}
-		field, isEmpty := v.FieldByIndex(fields[p.key]), isNull(cmp.Or(p.value.Alias, p.value))
-		if isEmpty && isFile { // pruning needs {}, so that a truncated file does not remove a whole section
-			continue
-		} else if isEmpty && (isRule || field.Type() == reflect.TypeFor[Time]()) { // a rule would select more, or a key never expire
-			d.add(p.line, "%s has no value; give it one, or remove it", p.key)
-			continue
-		}
-		d.decode(p.value, field, p.key, p.line)
-		from.lines[p.key] = p.line
-		for i, child := range p.value.Content {
-			if p.value.Kind == yaml.SequenceNode {
-				from.lines[fmt.Sprint(p.key, "/", i)] = child.Line
-			} else if i%2 == 0 {
-				from.lines[p.key+"/"+child.Value] = child.Line
-			}
-		}
-	}
 	if isEntry {
 		*entry.origin() = from
+	}
+	pairs := d.pairs(n, what)
+	if len(pairs) == 0 {
+		return
+	}
+	fields, names := settingsOf(v.Type())
+	for _, p := range pairs {
+		field, isKnown := fields[p.key]
+		isEmpty := isNull(cmp.Or(p.value.Alias, p.value))
+		switch {
+		case isFile && strings.HasPrefix(p.key, anchorsPrefix):
+			d.requireUse(p.value)
+		case !isKnown:
+			d.add(p.line, "%s has no setting %+.64q; use one of %s", what, p.key, strings.Join(names, ", "))
+		case isEmpty && isFile:
+			file.blankSections = append(file.blankSections, pair{key: p.key, line: p.line})
+		case isEmpty && (!isEntry || field.Type == reflect.TypeFor[Time]()): // a rule would select more, or a key never expire
+			d.add(p.line, "%s has no value; give it one, or remove it", p.key)
+		default:
+			d.decodeSetting(p, v.FieldByIndex(field.Index), field.Tag)
+			from.record(p)
+		}
+	}
+}
+
+// decodeSetting refuses 0 or "" for a field with the tag zero:"unset", because the store would get that as no setting at all.
+func (d *decoder) decodeSetting(p pair, v reflect.Value, tag reflect.StructTag) {
+	before := len(d.problems)
+	d.decode(p.value, v, p.key, p.line)
+	if tag.Get("zero") == "unset" && v.IsZero() && len(d.problems) == before {
+		d.add(p.line, "%s cannot be %#v; give it another value, or remove it", p.key, v.Interface())
+	}
+}
+
+// record notes the lines of a setting and its items.
+func (s *source) record(p pair) {
+	s.lines[p.key] = p.line
+	for i, child := range p.value.Content {
+		switch {
+		case child.Line == p.line:
+		case p.value.Kind == yaml.SequenceNode:
+			s.lines[fmt.Sprint(p.key, "/", i)] = child.Line
+		case i%2 == 0:
+			s.lines[p.key+"/"+child.Value] = child.Line
+		}
 	}
 }
 
@@ -310,36 +316,55 @@ type pair struct {
 
 // pairs returns the entries of a mapping, with those that "<<" merges into it.
 func (d *decoder) pairs(n *yaml.Node, what string) (all []pair) {
+	if isNull(n) || !d.spend(len(n.Content), n.Line) {
+		return nil
+	}
 	if n.Kind != yaml.MappingNode {
-		if !isNull(n) {
-			d.add(n.Line, "%s must have entries of the form NAME: VALUE, with a space after the colon and no hyphen in front", what)
-		}
+		d.add(n.Line, "%s must have entries of the form NAME: VALUE, with a space after the colon and no hyphen in front", what)
 		return nil
 	}
 	var merged []pair
 	seen := map[string]int{}
 	for entry := range slices.Chunk(n.Content, 2) {
-		switch key := cmp.Or(entry[0].Alias, entry[0]); {
+		key, line := cmp.Or(entry[0].Alias, entry[0]), entry[0].Line
+		switch {
+		case !d.spend(len(key.Value)/bytesPerValue, line):
+			return nil
 		case key.Kind != yaml.ScalarNode:
-			d.add(key.Line, "a name in %s is a list or a mapping; put it in quotes", what)
-		case key.ShortTag() == "!!merge":
-			for _, other := range itemsOf(entry[1]) {
-				if other = d.enter(other); other != nil {
-					d.values += min(len(other.Content), maxValues-d.values)
-					merged = append(merged, d.pairs(other, "<<")...)
-					d.leave()
-				}
-			}
+			d.add(line, "a name in %s is a list or a mapping; put it in quotes", what)
 		case seen[key.Value] != 0:
-			d.add(key.Line, "%.64q is in line %d already; keep one of the two", key.Value, seen[key.Value])
+			d.add(line, "%.64q is in line %d already; keep one of the two", key.Value, seen[key.Value])
+		case key.ShortTag() == "!!merge":
+			seen[key.Value], merged = line, d.merge(entry[1])
 		default:
-			seen[key.Value], all = key.Line, append(all, pair{key.Value, key.Line, entry[1]})
+			seen[key.Value], all = line, append(all, pair{key.Value, line, entry[1]})
 		}
 	}
 	for _, p := range merged {
 		if seen[p.key] == 0 {
 			seen[p.key], all = p.line, append(all, p)
 		}
+	}
+	return all
+}
+
+// merge returns the entries of the mappings that are the value of a "<<".
+func (d *decoder) merge(value *yaml.Node) (all []pair) {
+	items := []*yaml.Node{value}
+	if value.Kind == yaml.SequenceNode {
+		items = value.Content
+	}
+	for _, item := range items {
+		other := d.enter(item)
+		if other == nil {
+			return nil
+		}
+		if other.Kind == yaml.MappingNode {
+			all = append(all, d.pairs(other, "<<")...)
+		} else {
+			d.add(item.Line, "<< needs an alias of a mapping, such as *base, or a list of them")
+		}
+		d.leave()
 	}
 	return all
 }

@@ -24,6 +24,8 @@ type File struct {
 
 	name   string // for messages
 	digest [sha256.Size]byte
+	// blankSections have a name and no value. That is the same as {} unless a plan prunes.
+	blankSections []pair
 }
 
 // Digest identifies the text of the file, without the secrets and policies to which it refers.
@@ -42,7 +44,7 @@ type Target struct {
 	Token    Value    `yaml:"token,omitempty"`
 	CA       Value    `yaml:"ca,omitempty"`
 	Accounts []string `yaml:"accounts,omitempty,flow"`
-	Limit    int64    `yaml:"limit,omitempty"`
+	Limit    int64    `yaml:"limit,omitempty" zero:"unset"`
 	Rate     Size     `yaml:"rate,omitempty"`
 
 	isStore bool
@@ -111,7 +113,7 @@ type Role struct {
 // Bucket is a bucket with its settings.
 type Bucket struct {
 	source        `yaml:"-"`
-	StoragePolicy string            `yaml:"storagePolicy,omitempty"`
+	StoragePolicy string            `yaml:"storagePolicy,omitempty" zero:"unset"`
 	Versioning    string            `yaml:"versioning,omitempty"`
 	ObjectLock    bool              `yaml:"objectLock,omitempty"`
 	Retention     *Retention        `yaml:"retention,omitempty"`
@@ -136,8 +138,8 @@ const (
 // Retention is the default retention of a bucket with Object Lock.
 type Retention struct {
 	Mode  string `yaml:"mode"`
-	Days  int    `yaml:"days,omitempty"`
-	Years int    `yaml:"years,omitempty"`
+	Days  int    `yaml:"days,omitempty" zero:"unset"`
+	Years int    `yaml:"years,omitempty" zero:"unset"`
 }
 
 // PublicAccessBlock has Amazon's four settings.
@@ -166,12 +168,12 @@ type LifecycleRule struct {
 	Tags                map[string]string `yaml:"tags,omitempty"`
 	LargerThan          *Size             `yaml:"largerThan,omitempty"`
 	SmallerThan         *Size             `yaml:"smallerThan,omitempty"`
-	ExpireDays          int               `yaml:"expireDays,omitempty"`
+	ExpireDays          int               `yaml:"expireDays,omitempty" zero:"unset"`
 	ExpireDate          Time              `yaml:"expireDate,omitempty"`
 	ExpireDeleteMarkers bool              `yaml:"expireDeleteMarkers,omitempty"`
-	NoncurrentDays      int               `yaml:"noncurrentDays,omitempty"`
+	NoncurrentDays      int               `yaml:"noncurrentDays,omitempty" zero:"unset"`
 	KeepNoncurrent      int               `yaml:"keepNoncurrent,omitempty"`
-	AbortUploadDays     int               `yaml:"abortUploadDays,omitempty"`
+	AbortUploadDays     int               `yaml:"abortUploadDays,omitempty" zero:"unset"`
 }
 
 // NotificationRule sends events to a target, which it gives by its name or by an ARN.

@@ -27,8 +27,10 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 	for name, variant := range map[string]string{
 		"CRLF": strings.ReplaceAll(text, "\n", "\r\n"), "CR": strings.ReplaceAll(text, "\n", "\r"), "byte-order mark": "\ufeff" + text, "UTF-16": string(wide),
 		"markers": "---\n" + text + "---\n", "tab after a colon": strings.ReplaceAll(text, ": ", ":\t"),
-		"JSON with tabs": "{\n\t\"buckets\": {\n\t\t\"data\": {\"tags\": {\"name\": \"é\"}, \"lifecycle\": [{\"expireDays\": 7}]}}}",
-		"merge":          "x-base: &base {tags: {name: é}, lifecycle: {expireDays: 1}}\nbuckets:\n  data:\n    <<: *base\n    lifecycle: {expireDays: 7}",
+		"JSON with tabs":  "{\n\t\"buckets\": {\n\t\t\"data\": {\"tags\": {\"name\": \"é\"}, \"lifecycle\": [{\"expireDays\": 7}]}}}",
+		"empty documents": "---\n# a header\n---\n" + text + "...\n---\n---\n",
+		"redundant tags":  "x-all: [&base !!map {tags: {name: !!str é}}]\nbuckets: {data: {!!merge <<: *base, lifecycle: !!seq [{expireDays: !!int 7}]}}",
+		"merge":           "x-base: &base {tags: {name: é}, lifecycle: {expireDays: 1}}\nbuckets:\n  data:\n    <<: *base\n    lifecycle: {expireDays: 7}",
 	} {
 		if f, err := load(t, variant); assert.NoError(t, err, name) {
 			assert.Equal(t, "é", f.Buckets["data"].Tags["name"], name)
@@ -59,7 +61,7 @@ func TestErrorsNameTheirLine(t *testing.T) {
 		"users: &a\n  <<: *a":         ":2: the values are nested more than",
 		"roles:\n  r:":                ":2: the role r needs trust",
 		"targets:\n  t: {url: 'amqp://u:hunter2@host'}":         ":2: a url with a password must not be in the file",
-		bomb + "policies: {p: {document: {Statement: *a11}}}":   ":2: the file has more than",
+		bomb + "policies: {p: {document: {Statement: *a11}}}":   ":1: the file has more than",
 		user + "disabled: maybe":                                `:3: disabled must be true or false; was "maybe"`,
 		user + "buckets: {data: write}":                         ":3: the access to data must be",
 		user + "keys: {key: {secret: hunter2-long}}":            ":3: secret must not be in the file",
@@ -87,6 +89,69 @@ func TestErrorsNameTheirLine(t *testing.T) {
 		if assert.ErrorContains(t, err, "store.yaml"+want, text) {
 			assert.NotContains(t, err.Error(), "hunter2")
 		}
+	}
+}
+
+func TestNothingIsIgnored(t *testing.T) {
+	const bucket, tag = "buckets:\n  data:\n    ", ":3: a value that begins with ! is a YAML tag"
+	const allow = "Effect: Allow, Action: 's3:*', Resource: '*'"
+	for _, c := range []struct{ text, want string }{
+		{bucket + "lifecycle: [{prefix: !trash/, expireDays: 7}]", tag},
+		{bucket + "lifecycle: [{prefix: !trash/ , expireDays: 7}]", tag},
+		{bucket + "lifecycle: [{prefix: ! , expireDays: 7}]", tag},
+		{bucket + "lifecycle: [{prefix: ! trash/, expireDays: 7}]", tag},
+		{bucket + "lifecycle: [{prefix: !!str , expireDays: 7}]", tag},
+		{bucket + "lifecycle: [{prefix: !!binary dG1w, expireDays: 7}]", tag},
+		{bucket + "lifecycle: !reset [{expireDays: 7}]", tag},
+		{bucket + "!not quota: 1GiB", tag},
+		{bucket + "quota: !!null 1GiB", tag},
+		{bucket + "tags: {!!merge a: {b: c}}", tag},
+		{"users:\n  u:\n    keys: {key: {secret: !hunter2 {env: SECRET}}}", tag},
+		{"policies:\n  p:\n    document: {Statement: {" + allow + ", Sid: !Ref name}}", tag},
+		{"buckets: {}\n---\n---\nusers: {}", ":3: a second document"},
+		{"buckets: {}\n---\n---\n[", "this is not valid YAML"},
+		{"buckets: {}\n--- ~", ":2: a second document"},
+		{"buckets: {}\n...\nusers: {}", ":3: "},
+		{"%INCLUDE other\n---\nbuckets: {}", ":1: this is not valid YAML"},
+		{bucket + "lifecycle: [{prefix: &more files/, expireDays: 7}]", ":3: a value that begins with & is an anchor"},
+		{"x-buckets:\n  data:\nusers: {}", ":2: no alias stands for this part"},
+		{"x-all:\n  a: &a {}\n  b: &b {quota: 1}\nbuckets: {data: *a}", ":3: no alias stands for this part"},
+		{bucket + "<<: {quota: 1}\n    <<: {quota: 2}", `:4: "<<" is in line 3 already`},
+		{bucket + "<<:", ":3: << needs an alias of a mapping"},
+		{bucket + "<<: {quotas: 1}", `:3: "data" has no setting "quotas"`},
+		{bucket + "x-quota: 1", `:3: "data" has no setting "x-quota"`},
+		{bucket + `lifecycle: {prefix: "tmp\bin", expireDays: 7}`, ":3: a value has a control character"},
+		{bucket + "lifecycle: {prefix: [a, b], expireDays: 7}", ":3: prefix must be one value"},
+		{bucket + "lifecycle: {expireDays: 0, abortUploadDays: 1}", ":3: expireDays cannot be 0"},
+		{bucket + "lifecycle: {expireDays: 1, noncurrentDays: 0}", ":3: noncurrentDays cannot be 0"},
+		{bucket + "lifecycle: [~]", ":3: a rule of lifecycle needs an action"},
+		{bucket + "storagePolicy: ''", `:3: storagePolicy cannot be ""`},
+		{"targets:\n  t: {url: 'http://host', limit: 0}", ":2: limit cannot be 0"},
+		{"targets:\n  t: {url: 'http://host', ca: text}", ":2: ca needs a url with TLS"},
+		{"policies:\n  p: {document: {Statement: {" + allow + ", Condition: }}}", ":2: the policy p: "},
+		{"policies:\n  p: {document: {Statement: {" + allow + ", Conditon: {}}}}", ":2: the policy p: "},
+		{"policies:\n  p: {document: {Statement: {" + allow + ", Condition: {StringEquals: {s3:prefix: }}}}}", ":2: the policy p: "},
+		{`policies: {p: {document: '{"Statement": {"Effect": "Deny", "Effect": "Allow", "Action": "*", "Resource": "*"}}'}}`, ":1: the policy p: Duplicate"},
+	} {
+		_, err := load(t, c.text)
+		if assert.ErrorContains(t, err, c.want, c.text) {
+			assert.NotContains(t, err.Error(), "hunter2")
+		}
+	}
+}
+
+func TestLargeFilesAreRefused(t *testing.T) {
+	long := save(t, strings.Repeat("x", 4<<20))
+	for text, want := range map[string]string{
+		strings.Repeat("# a comment\n", 1<<20):                                                                          "is larger than 8 MiB",
+		"users: {" + strings.Repeat("a,", 1<<20) + "}":                                                                  "entries and items, and the limit is 400000",
+		"users:\n" + strings.Repeat("-\n", 1<<20):                                                                       "entries and items, and the limit is 400000",
+		"users:\u2028" + strings.Repeat("-\u2028", 1<<20):                                                               "entries and items, and the limit is 400000",
+		"x-a: &a " + strings.Repeat("x", 1<<20) + "\nusers: {u: {groups: [" + strings.Repeat("*a, ", 40) + "]}}":        "the file has more than",
+		"x-a: &a {url: {file: " + long + "}}\ntargets: {a: *a, b: *a, c: *a, d: *a, e: *a, f: *a, g: *a, h: *a, i: *a}": "the file has more than",
+	} {
+		_, err := load(t, text)
+		assert.ErrorContains(t, err, want, "%.40q", text)
 	}
 }
 

@@ -27,6 +27,9 @@ type Change struct {
 	Kind, Name string
 	// Setting is the part of the resource that changes, or empty for the resource itself.
 	Setting string `json:",omitempty"`
+	// Old and New are its values before and after, in one line of YAML. They are empty if it has none, or if Setting says all.
+	// They never hold a secret.
+	Old, New string `json:",omitempty"`
 
 	line int
 	run  step
@@ -39,10 +42,18 @@ func (c Change) subject() string {
 	return strings.TrimSuffix(c.Kind+" "+c.Name+": "+c.Setting, ": ")
 }
 
-// String returns the change as a line of a plan.
-func (c Change) String() string {
+// Title returns what the change does, without the values.
+func (c Change) Title() string {
 	return map[Action]string{Create: "+ ", Update: "~ ", Remove: "- "}[c.Action] + c.subject()
 }
+
+// String returns the change as a line of a plan.
+func (c Change) String() string {
+	return c.Title() + when(c.New != "", " = "+c.New) + when(c.Old != "", " (was "+c.Old+")")
+}
+
+// show records the values before and after the change. nil stands for none.
+func (c *Change) show(before, after any) { c.Old, c.New = oneLine(before), oneLine(after) }
 
 // phase orders changes, so that each finds what it refers to, and nothing is removed while it is in use.
 // Credentials end first and begin last, so that a run that fails in between leaves none with rights that the file does not give it.
@@ -129,6 +140,11 @@ type planner struct {
 // If the store cannot match the file, the error is a [*FileError].
 func (s *Store) Plan(ctx context.Context, f *File, prune bool) (*Plan, error) {
 	p := &planner{reader: &reader{Store: s, ctx: ctx, want: f, prune: prune}, name: f.name, plan: Plan{file: f.name}, created: map[string]bool{}}
+	for _, blank := range f.blankSections {
+		if prune { // the file may be truncated
+			p.add(blank.line, "the section %s has no entries; write %[1]s: {} to prune all of them, or remove the line to keep them", blank.key)
+		}
+	}
 	if err := p.read(); err != nil {
 		return nil, err
 	}
@@ -193,10 +209,11 @@ func (p *planner) newTask(at phase, kind, name string, from *source, subject ...
 // manages reports whether a setting must have the file's value, or its default if the file omits it.
 func (t *task) manages(setting string) bool { return t.prune || t.from.has(setting) }
 
-// step adds a change. The first word of text is the name of the setting in the file, if it has one.
-func (t *task) step(action Action, text string, run step) {
+// step adds a change, and returns it. The first word of text is the name of the setting in the file, if it has one.
+func (t *task) step(action Action, text string, run step) *Change {
 	setting, _, _ := strings.Cut(text, " ")
-	t.changes = append(t.changes, Change{action, t.kind, t.name, text, t.from.at(setting), run})
+	t.changes = append(t.changes, Change{Action: action, Kind: t.kind, Name: t.name, Setting: text, line: t.from.at(setting), run: run})
+	return &t.changes[len(t.changes)-1]
 }
 
 // call returns a function that performs an action of IAM on the resource.
@@ -285,11 +302,11 @@ func (p *planner) planTarget(name string, want, have *Target) error {
 	case err != nil:
 		return err
 	case have == nil:
-		t.step(Create, "", t.call("PutTarget", params...))
+		t.step(Create, "", t.call("PutTarget", params...)).show(nil, want)
 	case len(changes) > 0 && len(omitted) > 0:
 		p.add(want.line, `a change of the target %s would remove its %s; give that too, or "" to remove it`, name, strings.Join(omitted, " and "))
 	case len(changes) > 0:
-		t.step(Update, strings.Join(changes, ", "), t.call("PutTarget", params...))
+		t.step(Update, strings.Join(changes, ", "), t.call("PutTarget", params...)).show(nil, want)
 	}
 	return nil
 }

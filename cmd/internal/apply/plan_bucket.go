@@ -29,7 +29,7 @@ func (p *planner) planBucket(name string, want, have *Bucket) {
 		if want.StoragePolicy != "" {
 			h.Set("X-Storage-Policy", want.StoragePolicy)
 		}
-		t.step(Create, "", func(ctx context.Context) error { return t.client.Create(ctx, h) })
+		t.step(Create, "", func(ctx context.Context) error { return t.client.Create(ctx, h) }).show(nil, Bucket{StoragePolicy: want.StoragePolicy})
 	}
 	if want.Versioning == enabled {
 		t.planVersioning()
@@ -129,9 +129,9 @@ func (t bucketTask) planLock() {
 	case t.want.has("objectLock") && !t.want.ObjectLock && t.have.ObjectLock:
 		t.add(t.want.at("objectLock"), "the bucket %s has Object Lock, which cannot be turned off", t.name)
 	case want.ObjectLock && !t.have.ObjectLock:
-		t.step(Create, "objectLock"+when(want.Retention != nil, " with retention"), put)
+		t.step(Create, "objectLock"+when(want.Retention != nil, " with retention"), put).show(nil, want.Retention)
 	case t.manages("retention") && retentionSetting.differs(want, t.have):
-		t.step(actionFor(t.have.Retention != nil, want.Retention != nil), "retention", put)
+		t.step(actionFor(t.have.Retention != nil, want.Retention != nil), "retention", put).show(t.have.Retention, want.Retention)
 	}
 }
 
@@ -150,7 +150,7 @@ func (t bucketTask) planQuota() {
 		t.step(actionFor(have != "", want != ""), "quota", func(ctx context.Context) error {
 			_, err := t.container(ctx, http.MethodPost, t.name, http.Header{quotaHeader: {want}})
 			return err
-		})
+		}).show(t.have.Quota, t.want.Quota)
 	}
 }
 
@@ -170,7 +170,10 @@ func (t bucketTask) set(s setting) {
 	if doc, err := policy.Parse(text, t.name); s.name == policySetting.name && err == nil && doc.Public() {
 		label += " (public)"
 	}
-	t.step(action, label, t.put(s.subresource, text))
+	if s.name == lifecycleSetting.name && slices.ContainsFunc(t.want.Lifecycle, LifecycleRule.expiresAll) {
+		label += " (expires objects in the whole bucket)"
+	}
+	t.step(action, label, t.put(s.subresource, text)).show(s.value(t.have), s.value(t.want))
 }
 
 // checkTargets refuses rules whose targets the account will lack. Only an administrator of the cluster can know that in advance.
@@ -214,7 +217,8 @@ func (t bucketTask) planAccess() {
 		relaxed := *block
 		relaxed.BlockPublicPolicy = false
 		t.step(Update, "policy and publicAccessBlock", sequence(t.put(blockSetting.subresource, blockSetting.encode(&Bucket{PublicAccessBlock: &relaxed}, "")),
-			t.put(policySetting.subresource, []byte(t.want.Policy)), t.put(blockSetting.subresource, blockSetting.encode(t.want, ""))))
+			t.put(policySetting.subresource, []byte(t.want.Policy)), t.put(blockSetting.subresource, blockSetting.encode(t.want, ""))),
+		).show(t.have.access(), t.want.access())
 	case changesPolicy && !isPublic: // the old policy may be public, and held back only by the old block
 		t.set(policySetting)
 		t.planSetting(blockSetting)
@@ -223,6 +227,19 @@ func (t bucketTask) planAccess() {
 			t.set(policySetting)
 		}
 	}
+}
+
+// access returns the policy and the public access block alone.
+func (b *Bucket) access() Bucket {
+	return Bucket{Policy: b.Policy, PublicAccessBlock: b.PublicAccessBlock}
+}
+
+// expiresAll reports whether the rule expires current objects, whatever their names, tags and sizes.
+func (r LifecycleRule) expiresAll() bool {
+	expires := r.ExpireDays > 0 || r.ExpireDate != ""
+	limitsSize := r.LargerThan != nil || r.SmallerThan != nil
+	selects := r.Prefix != "" || len(r.Tags) > 0 || limitsSize
+	return expires && !selects && !r.Disabled
 }
 
 // uses reports whether a rule of the bucket may name a target.

@@ -97,7 +97,7 @@ func (p *planner) protectCaller() {
 		takesRights := c.Action == Remove && setting != "keys" && setting != "tags" || setting == "disabled"
 		takesKey := setting == "keys" && c.Action != Create && strings.HasPrefix(item+" ", p.iam.Credentials.AccessKeyID+" ")
 		if slices.Contains(holders, c.Kind+"/"+fold(c.Name)) && (takesRights || takesKey) {
-			p.add(c.line, "the change %q could lock out the %s that applies the file; change the file, or use the key of another administrator", c, kind)
+			p.add(c.line, "the change %q could lock out the %s that applies the file; change the file, or use the key of another administrator", c.Title(), kind)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (t *task) planTags(noun string, want, have map[string]string) {
 	changed := maps.Clone(want)
 	maps.DeleteFunc(changed, func(key, value string) bool { old, ok := have[key]; return ok && old == value })
 	if len(changed) > 0 {
-		t.step(Update, "tags "+strings.Join(sortedKeys(changed), ", "), t.call("Tag"+noun, tagParams(changed)...))
+		t.step(Update, "tags "+strings.Join(sortedKeys(changed), ", "), t.call("Tag"+noun, tagParams(changed)...)).show(nil, changed)
 	}
 }
 
@@ -141,13 +141,13 @@ func (p *planner) planPolicy(name string, want, have *Policy) {
 	t := p.newTask(firstPhase, "policy", name, &want.source, "PolicyArn", policyARN(name))
 	if have == nil {
 		t.subject = tagParams(want.Tags)
-		t.step(Create, "", t.call("CreatePolicy", "PolicyName", name, "Path", want.Path, "Description", want.Description, "PolicyDocument", string(want.Document)))
+		t.step(Create, "", t.call("CreatePolicy", "PolicyName", name, "Path", want.Path, "Description", want.Description, "PolicyDocument", string(want.Document))).show(nil, want)
 		return
 	}
 	t.requireSame("path", cmp.Or(want.Path, "/"), cmp.Or(have.Path, "/"))
 	t.requireSame("description", want.Description, have.Description)
 	if !want.Document.equals(have.Document) {
-		t.step(Update, "document", t.call("CreatePolicyVersion", "PolicyDocument", string(want.Document), "SetAsDefault", "true"))
+		t.step(Update, "document", t.call("CreatePolicyVersion", "PolicyDocument", string(want.Document), "SetAsDefault", "true")).show(have.Document, want.Document)
 	}
 	t.planTags("Policy", want.Tags, have.Tags)
 }
@@ -155,7 +155,7 @@ func (p *planner) planPolicy(name string, want, have *Policy) {
 func (p *planner) planProvider(issuer string, want, have *Provider) {
 	t := p.newTask(firstPhase, "provider", issuer, &want.source, "OpenIDConnectProviderArn", providerARN(issuer))
 	if have == nil {
-		t.step(Create, "", t.call("CreateOpenIDConnectProvider", slices.Concat([]string{"Url", issuer}, listParams("ClientIDList", want.ClientIDs), tagParams(want.Tags))...))
+		t.step(Create, "", t.call("CreateOpenIDConnectProvider", slices.Concat([]string{"Url", issuer}, listParams("ClientIDList", want.ClientIDs), tagParams(want.Tags))...)).show(nil, want)
 		return
 	}
 	t.planList("clientIDs", want.ClientIDs, have.ClientIDs, 0, "AddClientIDToOpenIDConnectProvider", "RemoveClientIDFromOpenIDConnectProvider", "ClientID", nil)
@@ -230,6 +230,12 @@ func (t *task) planRights(noun string, want, have *Holder) {
 		lost := strings.Join(without(sortedKeys(have.Buckets), sortedKeys(h.Buckets)), ", ")
 		return "buckets", "buckets " + strings.Join(sortedKeys(h.Buckets), ", ") + when(lost != "", " (no longer "+lost+")")
 	}
+	valueOf := func(name string, h *Holder) any {
+		if doc, isInline := h.Inline[name]; isInline {
+			return doc
+		}
+		return unless(name != iamapi.BucketsPolicyName, h.Buckets)
+	}
 	old := slices.DeleteFunc(without(sortedKeys(stored), sortedKeys(wanted)), func(name string) bool {
 		setting, _ := describe(name, have)
 		return !t.manages(setting)
@@ -237,7 +243,7 @@ func (t *task) planRights(noun string, want, have *Holder) {
 	removeOld := func() {
 		for _, name := range old {
 			_, text := describe(name, have)
-			t.step(Remove, text, t.call("Delete"+noun+"Policy", "PolicyName", name))
+			t.step(Remove, text, t.call("Delete"+noun+"Policy", "PolicyName", name)).show(valueOf(name, have), nil)
 		}
 		old = nil
 	}
@@ -247,7 +253,8 @@ func (t *task) planRights(noun string, want, have *Holder) {
 	}
 	for _, name := range sortedKeys(wanted) {
 		if _, text := describe(name, want); !wanted[name].equals(stored[name]) {
-			t.step(actionFor(stored[name] != "", true), text, t.call("Put"+noun+"Policy", "PolicyName", name, "PolicyDocument", string(wanted[name])))
+			put := t.call("Put"+noun+"Policy", "PolicyName", name, "PolicyDocument", string(wanted[name]))
+			t.step(actionFor(stored[name] != "", true), text, put).show(valueOf(name, have), valueOf(name, want))
 		}
 	}
 	t.planList("policies", attached, lowered(have.Policies), iam.MaxAttached, "Attach"+noun+"Policy", "Detach"+noun+"Policy", "PolicyArn", attachmentARN)
@@ -256,7 +263,7 @@ func (t *task) planRights(noun string, want, have *Holder) {
 
 func (t *task) planPath(noun, want, have string) {
 	if t.manages("path") && shortPath(want) != have {
-		t.step(Update, "path", t.call("Update"+noun, "NewPath", cmp.Or(want, "/")))
+		t.step(Update, "path", t.call("Update"+noun, "NewPath", cmp.Or(want, "/"))).show(cmp.Or(have, "/"), cmp.Or(want, "/"))
 	}
 }
 
@@ -264,7 +271,7 @@ func (p *planner) planGroup(name string, want, have *Group) {
 	t := p.newTask(groupsPhase, "group", name, &want.source, "GroupName", name)
 	if have == nil {
 		have = &Group{Holder{Path: shortPath(want.Path)}}
-		t.step(Create, "", t.call("CreateGroup", "Path", want.Path))
+		t.step(Create, "", t.call("CreateGroup", "Path", want.Path)).show(nil, have)
 	}
 	t.planPath("Group", want.Path, have.Path)
 	t.planRights("Group", &want.Holder, &have.Holder)
@@ -282,7 +289,7 @@ func (p *planner) planUser(name string, want, have *User) {
 	if have == nil {
 		first = t
 		have, p.created["user/"+fold(name)] = &User{Path: shortPath(want.Path), Tags: want.Tags}, true
-		t.step(Create, "", t.call("CreateUser", append(tagParams(want.Tags), "Path", want.Path)...))
+		t.step(Create, "", t.call("CreateUser", append(tagParams(want.Tags), "Path", want.Path)...)).show(nil, have)
 	}
 	if want.Disabled && !have.Disabled {
 		first.step(Update, "disabled", t.call("UpdateUser", "Status", iamapi.Inactive))
@@ -331,7 +338,7 @@ func (t *task) markUnbound(setting string, doc Document, put func(Document) step
 	_ = json.Unmarshal([]byte(doc), &members) // Load has checked it
 	members["Id"] = json.RawMessage(`"apply-has-been-interrupted"`)
 	text, _ := json.Marshal(members) // it has come from JSON
-	t.plan.preparations = append(t.plan.preparations, Change{Update, t.kind, t.name, setting, t.from.at(setting), put(Document(text))})
+	t.plan.preparations = append(t.plan.preparations, Change{Action: Update, Kind: t.kind, Name: t.name, Setting: setting, line: t.from.at(setting), run: put(Document(text))})
 }
 
 // trustsNobody is the trust policy of a new role, until its policies are in place and the roles that it trusts exist.
@@ -345,11 +352,12 @@ func (p *planner) planRole(name string, want, have *Role) {
 	putTrust := func(doc Document) step { return t.call("UpdateAssumeRolePolicy", "PolicyDocument", string(doc)) }
 	planTrust := func() {
 		p.checkAccounts(want.at("trust"), trust)
-		last.step(Update, "trust", putTrust(want.Trust))
+		last.step(Update, "trust", putTrust(want.Trust)).show(cmp.Or(have, &Role{}).Trust, want.Trust)
 	}
 	if have == nil {
 		t.step(Create, "", t.call("CreateRole", append(tagParams(want.Tags),
-			"Path", want.Path, "Description", want.Description, "MaxSessionDuration", duration, "AssumeRolePolicyDocument", trustsNobody)...))
+			"Path", want.Path, "Description", want.Description, "MaxSessionDuration", duration, "AssumeRolePolicyDocument", trustsNobody)...),
+		).show(nil, Role{Path: want.Path, Description: want.Description, Tags: want.Tags, MaxSessionDuration: want.MaxSessionDuration})
 		t.planRights("Role", &want.Holder, &Holder{})
 		planTrust()
 		return
@@ -359,10 +367,11 @@ func (p *planner) planRole(name string, want, have *Role) {
 	}
 	t.requireSame("path", cmp.Or(want.Path, "/"), cmp.Or(have.Path, "/"))
 	if t.manages("description") && want.Description != have.Description {
-		t.step(Update, "description", t.call("UpdateRole", "Description", cmp.Or(want.Description, iamapi.Blank)))
+		t.step(Update, "description", t.call("UpdateRole", "Description", cmp.Or(want.Description, iamapi.Blank))).show(have.Description, want.Description)
 	}
 	if t.manages("maxSessionDuration") && cmp.Or(want.MaxSessionDuration, iam.DefaultSession) != cmp.Or(have.MaxSessionDuration, iam.DefaultSession) {
-		t.step(Update, "maxSessionDuration", t.call("UpdateRole", "MaxSessionDuration", duration))
+		t.step(Update, "maxSessionDuration", t.call("UpdateRole", "MaxSessionDuration", duration)).
+			show(cmp.Or(have.MaxSessionDuration, iam.DefaultSession), cmp.Or(want.MaxSessionDuration, iam.DefaultSession))
 	}
 	t.planTags("Role", want.Tags, have.Tags)
 	t.planRights("Role", &want.Holder, &have.Holder)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/xml"
 	"maps"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -50,6 +51,12 @@ func (s setting) encode(b *Bucket, account string) []byte {
 		text, _ := xml.Marshal(doc) // plain data
 		return text
 	}
+}
+
+// value returns the setting as a file has it, or nil.
+func (s setting) value(b *Bucket) any {
+	fields, _ := settingsOf(reflect.TypeFor[Bucket]())
+	return unless(s.encode(b, "") == nil, reflect.ValueOf(b).Elem().FieldByIndex(fields[s.name].Index).Interface())
 }
 
 func (s setting) differs(a, b *Bucket) bool {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"go.yaml.in/yaml/v4"
 
@@ -49,6 +50,7 @@ func (v *Value) decode(d *decoder, n *yaml.Node, what string) {
 	default:
 		d.add(n.Line, "%s must be {env: VARIABLE} or {file: PATH}", what)
 	}
+	d.spend(len(v.text)/bytesPerValue, n.Line)
 }
 
 // isLiteral reports whether the text is in the file itself.
@@ -133,7 +135,6 @@ func (d *decoder) writeJSON(out *bytes.Buffer, n *yaml.Node, what string) {
 	}
 	defer d.leave()
 	quote := func(text string) {
-		d.values += min(len(text)/16, max(0, maxValues-d.values)) // an alias can repeat a long one
 		e := json.NewEncoder(out)
 		e.SetEscapeHTML(false)
 		_ = e.Encode(text) // a string cannot fail
@@ -215,3 +216,29 @@ func readNode(in *json.Decoder) (*yaml.Node, error) {
 	}
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: "null"}, err
 }
+
+// oneLine returns a value as a file could have it in one line, or "" if it is nil or an empty mapping. A Value shows where it comes from.
+func oneLine(value any) string {
+	if value == nil || value == Document("") {
+		return ""
+	}
+	var root yaml.Node
+	if err := root.Encode(value); err != nil {
+		return "(not valid JSON)" // only a stored policy can fail
+	}
+	if isNull(&root) || root.Kind == yaml.MappingNode && len(root.Content) == 0 {
+		return ""
+	}
+	visit(&root, func(n *yaml.Node) {
+		switch {
+		case n.Kind != yaml.ScalarNode:
+			n.Style = yaml.FlowStyle
+		case strings.ContainsFunc(n.Value, isInvisible):
+			n.Style = yaml.DoubleQuotedStyle
+		}
+	})
+	text, _ := yaml.Dump(&root, yaml.WithV3Defaults(), yaml.WithLineWidth(-1)) // it has been encoded before
+	return strings.TrimSpace(string(text))
+}
+
+func isInvisible(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }

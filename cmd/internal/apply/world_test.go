@@ -76,7 +76,7 @@ func (w world) planFile(name string, prune bool) (*apply.Plan, error) {
 
 func lines(p *apply.Plan) (all []string) {
 	for _, c := range p.Changes() {
-		all = append(all, c.String())
+		all = append(all, c.Title())
 	}
 	return all
 }
