@@ -177,19 +177,25 @@ func (t target) walk(ctx context.Context, recursive bool, visit func(entry) erro
 	}
 	for {
 		var page struct {
+			XMLName               xml.Name `xml:"ListBucketResult"`
 			Contents              []entry
 			Prefixes              []string `xml:"CommonPrefixes>Prefix"`
 			NextContinuationToken string
+			EncodingType          string
+			IsTruncated           bool
 		}
 		text, err := t.at("").call(ctx, request{method: http.MethodGet, query: query}, nil)
 		if err == nil {
 			err = xml.Unmarshal(text, &page)
 		}
+		if next := page.NextContinuationToken; page.IsTruncated && (next == "" || next == query.Get("continuation-token")) {
+			return fmt.Errorf("a page of the listing of %s is truncated, but names no later one", t)
+		}
 		for _, prefix := range page.Prefixes {
 			page.Contents = append(page.Contents, entry{Key: prefix, LastModified: time.Now()})
 		}
 		for _, e := range page.Contents {
-			if err == nil {
+			if err == nil && strings.EqualFold(page.EncodingType, "url") {
 				e.Key, err = url.QueryUnescape(e.Key)
 			}
 			if err == nil {

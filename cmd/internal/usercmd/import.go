@@ -36,6 +36,7 @@ const maxConcurrency = 1024
 type importCommand struct {
 	*session
 	finish, abandon, unchecked bool
+	ignoreCount                bool
 	concurrency                int
 	without                    []string
 	sourceCA                   string
@@ -56,6 +57,7 @@ func (s *session) importCommand() *cobra.Command {
 	f.BoolVar(&i.finish, "finish", false, "make a last pass, compare both sides, and open the buckets if they are equal")
 	f.BoolVar(&i.abandon, "abandon", false, "open the named buckets as they are, without reading the source")
 	f.BoolVar(&i.unchecked, "unchecked", false, "also copy the objects whose content does not match their ETags")
+	f.BoolVar(&i.ignoreCount, "ignore-count", false, "with --finish: open a bucket although the source counts more objects than it lists")
 	f.IntVar(&i.concurrency, "concurrency", 16, "copy `N` keys at once")
 	f.StringSliceVar(&i.without, "without", nil, "leave out a `SETTING`: "+strings.Join(importer.Settings(), ", "))
 	f.StringVar(&i.sourceCA, "source-ca", "", "trust the certificates in this PEM `FILE` for the source")
@@ -73,6 +75,8 @@ func (i *importCommand) check(args []string) error {
 		return usagef("--concurrency is %d; use 1 to %d", i.concurrency, maxConcurrency)
 	case unknown >= 0:
 		return usagef("--without is %q; use one of %s", i.without[unknown], strings.Join(importer.Settings(), ", "))
+	case i.ignoreCount && !i.finish:
+		return usagef("--ignore-count needs --finish")
 	case i.abandon && (i.finish || len(args) == 1):
 		return usagef("--abandon needs the names of the buckets, and excludes --finish")
 	}
@@ -119,11 +123,12 @@ func (i *importCommand) forCopies(t *http.Transport) *http.Transport {
 type bucketImport struct {
 	Bucket string `json:"bucket"`
 	// Open reports that clients can write to it.
-	Open       bool             `json:"open"`
-	NotBrought []string         `json:"not_brought,omitempty"`
-	Pass       *importer.Result `json:"pass,omitempty"`
-	Comparison *importer.Result `json:"comparison,omitempty"`
-	Error      string           `json:"error,omitempty"`
+	Open        bool             `json:"open"`
+	NotBrought  []string         `json:"not_brought,omitempty"`
+	NotVerified []string         `json:"not_verified,omitempty"`
+	Pass        *importer.Result `json:"pass,omitempty"`
+	Comparison  *importer.Result `json:"comparison,omitempty"`
+	Error       string           `json:"error,omitempty"`
 
 	job *importer.Import
 	err error
@@ -182,7 +187,10 @@ func (i *importCommand) prepare(ctx context.Context, name string) *bucketImport 
 		}
 		return b
 	}
-	b.job, b.err = importer.Prepare(ctx, importer.Config{From: from, To: to, Concurrency: i.concurrency, Without: i.without, Unchecked: i.unchecked, Progress: &i.progress})
+	b.job, b.err = importer.Prepare(ctx, importer.Config{
+		From: from, To: to, Concurrency: i.concurrency, Without: i.without,
+		Unchecked: i.unchecked, IgnoreCount: i.ignoreCount, Progress: &i.progress,
+	})
 	if b.err != nil {
 		return b
 	} else if b.Open = b.job.Finished; b.Open {
@@ -205,7 +213,7 @@ func (i *importCommand) copy(ctx context.Context, b *bucketImport) {
 		pass, b.err = b.job.Copy(ctx)
 	}
 	stop()
-	b.Pass, b.Open = &pass, b.job.Finished
+	b.Pass, b.Open, b.NotVerified = &pass, b.job.Finished, b.job.Caveats
 	i.say("%s", b.describe())
 }
 
@@ -242,6 +250,8 @@ func (i *importCommand) explainImport(err error) error {
 		return fmt.Errorf("cannot bring %w; change it at the source, or add --without %s and set your own afterwards", err, setting.Name)
 	case errors.Is(err, importer.ErrSourceChanged):
 		remedy = "the bucket stays closed. Stop all writers and lifecycle rules of the source, repair any keys named above, and repeat the command"
+	case errors.Is(err, importer.ErrUncounted):
+		remedy = "the bucket stays closed. If the count is wrong, add --ignore-count"
 	case s3.HasCode(err, "InvalidAccessKeyId", "SignatureDoesNotMatch"):
 		remedy = fmt.Sprintf("check %[1]s_ACCESS_KEY_ID and %[1]s_SECRET_ACCESS_KEY", side)
 	case s3.HasCode(err, "NoSuchBucket") && side == "SOURCE":

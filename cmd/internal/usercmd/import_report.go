@@ -30,6 +30,7 @@ func (b *bucketImport) describe() string {
 	}
 	p := b.Pass
 	line(true, "listed %d keys; copied %d versions and delete markers (%s), removed %d, changed %d tags and locks.", p.Source.Keys, p.Copied, formatBytes(p.CopiedBytes), p.Removed, p.Updated)
+	line(p.Unlisted > 0, "%d of the copies are missing from the source's listing, and were found by other calls.", p.Unlisted)
 	line(p.Unverified > 0, "%d of the copies could not be checked against their ETags.", p.Unverified)
 	line(p.Changing > 0, "%d keys have changed since they were listed, and are left for the next run.", p.Changing)
 	problems(p)
@@ -40,6 +41,9 @@ func (b *bucketImport) describe() string {
 		line(c.Unretained > 0, "%d versions have no retention of their own, and the default retention protects only later ones.", c.Unretained)
 		line(c.NewIDs > 0, "%d versions have a new ID.", c.NewIDs)
 		problems(c)
+	}
+	for _, caveat := range b.NotVerified {
+		line(true, "could not verify %s.", caveat)
 	}
 	line(b.Open, "open to writes.")
 	return text.String()

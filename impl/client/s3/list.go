@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -58,7 +59,18 @@ type entry struct {
 
 func (e entry) isMarker() bool { return e.XMLName.Local == "DeleteMarker" }
 
-// page is the result of ListObjectsV2 or ListObjectVersions.
+func (e entry) version(versioned bool) Version {
+	v := Version{Key: e.Key, Marker: e.isMarker(), Modified: e.LastModified.Unix()}
+	if versioned {
+		v.ID, v.Latest = cmp.Or(e.VersionID, "null"), e.IsLatest
+	}
+	if !v.Marker {
+		v.ETag, v.Size = strings.Trim(e.ETag, `"`), e.Size
+	}
+	return v
+}
+
+// page is the result of ListObjects, ListObjectsV2 or ListObjectVersions.
 type page struct {
 	IsTruncated                                        *bool
 	EncodingType, NextContinuationToken, NextKeyMarker string
@@ -74,9 +86,14 @@ const (
 
 // Keys lists a bucket. It yields the entries of each key together, oldest first. Most stores sort the keys by their bytes.
 func (b *Bucket) Keys(ctx context.Context, versioned bool) iter.Seq2[[]Version, error] {
+	return byKey(b.entries(ctx, versioned, "", pageSize))
+}
+
+// byKey joins the successive entries of each key, oldest first.
+func byKey(entries iter.Seq2[Version, error]) iter.Seq2[[]Version, error] {
 	return func(yield func([]Version, error) bool) {
 		var key []Version
-		for v, err := range b.entries(ctx, versioned, "", pageSize) {
+		for v, err := range entries {
 			if err != nil {
 				yield(nil, err)
 				return
@@ -145,43 +162,49 @@ func oldestFirst(key []Version) []Version {
 // entries yields those of the keys with a prefix, as the store lists them.
 func (b *Bucket) entries(ctx context.Context, versioned bool, prefix string, firstPage int) iter.Seq2[Version, error] {
 	return func(yield func(Version, error) bool) {
-		query, root := url.Values{"list-type": {"2"}}, "ListBucketResult"
+		next := cursor{Values: url.Values{"list-type": {"2"}}}
 		if versioned {
-			query, root = url.Values{"versions": {""}}, "ListVersionsResult"
+			next.Values = url.Values{"versions": {""}}
 		}
-		if query.Set("encoding-type", "url"); prefix != "" {
-			query.Set("prefix", prefix)
+		if prefix != "" {
+			next.Set("prefix", prefix)
 		}
-		next := cursor{Values: query}
 		for limit, more := firstPage, true; more; limit = pageSize {
-			var p page
-			query.Set("max-keys", strconv.Itoa(limit))
-			err := Retry(ctx, func() error {
-				p = page{}
-				return b.decode(ctx, request{method: http.MethodGet, query: query}, root, &p)
-			})
+			p, err := b.page(ctx, next.Values, limit)
 			if err == nil {
-				err = cmp.Or(p.normalize(), next.advance(&p))
+				err = next.advance(p)
 			}
 			if err != nil {
 				yield(Version{}, fmt.Errorf("listing %s: %w", b, err))
 				return
 			}
 			for _, e := range p.Entries {
-				v := Version{Key: e.Key, Marker: e.isMarker(), Modified: e.LastModified.Unix()}
-				if versioned {
-					v.ID, v.Latest = cmp.Or(e.VersionID, "null"), e.IsLatest
-				}
-				if !v.Marker {
-					v.ETag, v.Size = strings.Trim(e.ETag, `"`), e.Size
-				}
-				if !yield(v, nil) {
+				if !yield(e.version(versioned), nil) {
 					return
 				}
 			}
 			more = *p.IsTruncated
 		}
 	}
+}
+
+// page reads and normalizes one page of a listing.
+func (b *Bucket) page(ctx context.Context, query url.Values, limit int) (p *page, err error) {
+	query = maps.Clone(query)
+	root := "ListBucketResult"
+	if query.Has("versions") {
+		root = "ListVersionsResult"
+	}
+	query.Set("encoding-type", "url")
+	query.Set("max-keys", strconv.Itoa(limit))
+	err = Retry(ctx, func() error {
+		p = &page{}
+		return b.decode(ctx, request{method: http.MethodGet, query: query}, root, p)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p, p.normalize()
 }
 
 // withoutRepeats removes the versions that a listing has shown before. MinIO begins a key again if the last version of a page is deleted.
@@ -196,22 +219,58 @@ func withoutRepeats(key []Version) []Version {
 	})
 }
 
-// normalize leaves only the entries, decodes their keys, and puts delete markers among the versions.
+// normalize leaves only the entries, decodes their keys and the marker, and puts delete markers among the versions.
 func (p *page) normalize() (err error) {
+	if p.IsTruncated == nil {
+		return errors.New("a page does not say whether it is the last")
+	}
 	p.Entries = slices.DeleteFunc(p.Entries, func(e entry) bool {
 		return !slices.Contains([]string{"Contents", "Version", "DeleteMarker"}, e.XMLName.Local)
 	})
-	if p.EncodingType == "url" {
-		p.NextKeyMarker, err = url.QueryUnescape(p.NextKeyMarker)
-		for i := 0; i < len(p.Entries) && err == nil; i++ {
-			p.Entries[i].Key, err = url.QueryUnescape(p.Entries[i].Key)
+	isEncoded := strings.EqualFold(p.EncodingType, "url")
+	for i := range p.Entries {
+		e := &p.Entries[i]
+		if e.Key == "" {
+			return errors.New("an entry has no key")
+		}
+		if !isEncoded {
+			continue
+		}
+		if e.Key, err = url.QueryUnescape(e.Key); err != nil {
+			return fmt.Errorf("a key is not URL-encoded as the page says: %w", err)
 		}
 	}
-	if slices.ContainsFunc(p.Entries, func(e entry) bool { return e.Key == "" }) {
-		return errors.New("an entry has no key")
-	}
 	p.Entries = interleave(p.Entries)
-	return err
+	if isEncoded {
+		p.decodeMarker()
+	}
+	return nil
+}
+
+// minioCache begins what MinIO appends to a marker, to find the listing again in its cache.
+const minioCache = "[minio_cache:"
+
+// decodeMarker decodes NextKeyMarker if it is encoded. A page's EncodingType does not say that: Ceph up to 18.2.8 encodes only
+// the keys. The wrong reading can name a later key, and the listing would then skip those in between.
+func (p *page) decodeMarker() {
+	raw := p.NextKeyMarker
+	decoded, err := url.QueryUnescape(raw)
+	if err != nil || decoded == raw {
+		return
+	}
+	var last entry
+	if len(p.Entries) > 0 {
+		last = p.Entries[len(p.Entries)-1]
+	}
+	switch {
+	case raw == last.Key:
+	case decoded == last.Key, strings.Contains(decoded, minioCache) && !strings.Contains(raw, minioCache):
+		p.NextKeyMarker = decoded
+	case last.Key != "": // the marker is some later key, in either reading
+		p.NextKeyMarker, p.NextVersionIDMarker = last.Key, last.version(true).ID
+	default: // the earlier reading can only repeat entries
+		p.NextKeyMarker = min(raw, decoded)
+	}
 }
 
 // interleave merges the delete markers and the versions of a page that has them in two blocks, as some stores send them.
@@ -254,25 +313,32 @@ type cursor struct {
 	landmark string
 }
 
-func (c *cursor) advance(p *page) error {
+// move sets the parameters that are not empty, and removes the others. It reports whether the listing has been there before.
+func (c *cursor) move(parameters map[string]string) (goesRound bool) {
 	if c.pages++; c.pages&(c.pages-1) == 0 {
 		c.landmark = c.Encode()
 	}
-	for name, value := range map[string]string{
-		"continuation-token": p.NextContinuationToken, "key-marker": p.NextKeyMarker, "version-id-marker": p.NextVersionIDMarker,
-	} {
+	before := c.Encode()
+	for name, value := range parameters {
 		if c.Del(name); value != "" {
 			c.Set(name, value)
 		}
 	}
-	switch {
-	case p.IsTruncated == nil:
-		return errors.New("a page does not say whether it is the last")
-	case *p.IsTruncated && (c.Encode() == c.landmark || p.NextContinuationToken+p.NextKeyMarker == ""):
-		return errors.New("a page is truncated, but names no later one")
+	return c.Encode() == c.landmark || c.Encode() == before
+}
+
+// advance moves to the page that p names. A continuation token is never encoded.
+func (c *cursor) advance(p *page) error {
+	goesRound := c.move(map[string]string{
+		"continuation-token": p.NextContinuationToken, "key-marker": p.NextKeyMarker, "version-id-marker": p.NextVersionIDMarker,
+	})
+	if *p.IsTruncated && (goesRound || p.NextContinuationToken+p.NextKeyMarker == "") {
+		return errNoLaterPage
 	}
 	return nil
 }
+
+var errNoLaterPage = errors.New("a page is truncated, but names no later one")
 
 // Buckets returns the names of the store's buckets.
 func (s *Store) Buckets(ctx context.Context) (names []string, err error) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -71,6 +72,48 @@ func TestKeys(t *testing.T) {
 			got = append(got, map[bool]string{true: "|", false: "error"}[err == nil])
 		}
 		require.Equal(t, c.want, strings.Join(got, " "), name)
+	}
+}
+
+func TestMarkerIsDecodedOnlyIfEncoded(t *testing.T) {
+	const cache = "[minio_cache:v2,return:]"
+	for _, c := range []struct{ name, last, marker, want, wantID string }{
+		{"Amazon", "Caf%C3%A9 1", "Caf%25C3%25A9+1", "Caf%C3%A9 1", "next"},
+		{"Ceph 18", "Caf%C3%A9_1", "Caf%C3%A9_1", "Caf%C3%A9_1", "next"},
+		{"Ceph 18, a plus", "a+b", "a+b", "a+b", "next"},
+		{"Ceph 18, no escape", "100%", "100%", "100%", "next"},
+		{"MinIO", "a+b", url.QueryEscape("a+b" + cache), "a+b" + cache, "next"},
+		{"a later key", "a", "a%7E", "a", "last"},
+		{"an empty page", "", "a%7E", "a%7E", "next"},
+		{"an empty page, a plus", "", "a+b", "a b", "next"},
+	} {
+		p := page{IsTruncated: new(true), EncodingType: "url", NextKeyMarker: c.marker, NextVersionIDMarker: "next"}
+		if c.last != "" {
+			p.Entries = []entry{{XMLName: xml.Name{Local: "Version"}, Key: url.QueryEscape(c.last), VersionID: "last"}}
+		}
+		require.NoError(t, p.normalize(), c.name)
+		require.Equal(t, [2]string{c.want, c.wantID}, [2]string{p.NextKeyMarker, p.NextVersionIDMarker}, c.name)
+	}
+}
+
+func TestAbortUploads(t *testing.T) {
+	for name, listing := range map[string]string{
+		"Amazon":      "<EncodingType>url</EncodingType><Upload><Key>a%2Bb</Key></Upload>",
+		"Ceph":        "<Upload><Key>a%2Bb</Key></Upload>",
+		"no encoding": "<Upload><Key>a+b</Key></Upload>",
+	} {
+		aborted := false
+		require.NoError(t, bucketOn(func(r *http.Request) (*http.Response, error) {
+			switch {
+			case r.Method == http.MethodGet:
+				return respond(200, "<ListMultipartUploadsResult>"+listing+"</ListMultipartUploadsResult>")
+			case r.URL.Path != "/b/a+b":
+				return respond(404, "<Error><Code>NoSuchUpload</Code></Error>")
+			}
+			aborted = true
+			return respond(204, "")
+		}).AbortUploads(t.Context()), name)
+		require.True(t, aborted, name)
 	}
 }
 

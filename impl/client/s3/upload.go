@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -82,8 +83,9 @@ func (u *Upload) Abort(ctx context.Context) error {
 func (b *Bucket) AbortUploads(ctx context.Context) error {
 	for query := (url.Values{"uploads": {""}, "encoding-type": {"url"}}); ; {
 		var doc struct {
-			IsTruncated bool
-			Uploads     []struct {
+			IsTruncated  bool
+			EncodingType string
+			Uploads      []struct {
 				Key string
 				ID  string `xml:"UploadId"`
 			} `xml:"Upload"`
@@ -92,17 +94,29 @@ func (b *Bucket) AbortUploads(ctx context.Context) error {
 			return err
 		}
 		for _, listed := range doc.Uploads {
-			key, err := url.QueryUnescape(listed.Key)
-			if err == nil {
-				err = (&Upload{bucket: b, key: key, id: listed.ID}).Abort(ctx)
+			keys := readings(listed.Key, doc.EncodingType)
+			for _, key := range keys { // the ID belongs to only one of them
+				if err := (&Upload{bucket: b, key: key, id: listed.ID}).Abort(ctx); err != nil {
+					return err
+				}
 			}
-			if err != nil {
-				return err
-			}
-			query["key-marker"], query["upload-id-marker"] = []string{key}, []string{listed.ID}
+			query["key-marker"], query["upload-id-marker"] = []string{slices.Min(keys)}, []string{listed.ID}
 		}
 		if !doc.IsTruncated || len(doc.Uploads) == 0 {
 			return nil
 		}
 	}
+}
+
+// readings returns the keys for which one in a listing of uploads can stand. A store that states no encoding may have ignored the
+// request for it, or, like Ceph, have encoded the key all the same.
+func readings(listed, encoding string) []string {
+	decoded, err := url.QueryUnescape(listed)
+	switch {
+	case err != nil || decoded == listed:
+		return []string{listed}
+	case strings.EqualFold(encoding, "url"):
+		return []string{decoded}
+	}
+	return []string{decoded, listed}
 }

@@ -5,6 +5,7 @@
 //
 // A listing shows neither metadata nor tags nor locks. [Import.Finish] reads those of every version: once to correct them, and once
 // more to compare. It opens the bucket only if that finds no difference, and if three listings of the source are the same.
+// In between, it asks the source in other ways for what its listing may lack (audit.go).
 package importer
 
 import (
@@ -27,6 +28,8 @@ type Config struct {
 	Without []string
 	// Unchecked copies the objects whose content contradicts their ETags.
 	Unchecked bool
+	// IgnoreCount opens the bucket although the source counts more objects than it reveals.
+	IgnoreCount bool
 	// Progress counts while a pass runs. Several imports can share it.
 	Progress *Progress
 }
@@ -36,6 +39,8 @@ type Import struct {
 	Config
 	// Omissions describes what the source has, and the import cannot bring.
 	Omissions []string
+	// Caveats describes what Finish could not verify.
+	Caveats []string
 	// Finished reports that the bucket is open. Nothing is left to do.
 	Finished bool
 
@@ -120,6 +125,9 @@ func (i *Import) Finish(ctx context.Context) (copied Result, compared *Result, e
 	if copied, err = last.run(ctx); err != nil {
 		return copied, nil, err
 	}
+	if err = i.audit(ctx, &copied); err != nil {
+		return copied, nil, err
+	}
 	result, err := comparison.run(ctx)
 	if err != nil {
 		return copied, &result, err
@@ -181,7 +189,11 @@ func Abandon(ctx context.Context, from, to *s3.Bucket) error {
 
 // Survey lists the source, and returns its size and a digest of the listing.
 func (i *Import) Survey(ctx context.Context) (size Size, listed Digest, err error) {
-	for versions, err := range i.From.Keys(ctx, i.settings.versioning != "") {
+	return i.survey(ctx, i.From)
+}
+
+func (i *Import) survey(ctx context.Context, b *s3.Bucket) (size Size, listed Digest, err error) {
+	for versions, err := range b.Keys(ctx, i.settings.versioning != "") {
 		if err != nil {
 			return size, listed, err
 		}

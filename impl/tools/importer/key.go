@@ -78,7 +78,7 @@ func (p *pass) equalize(ctx context.Context, k key) error {
 
 // leave gives up a key that the source does not have as it lists it.
 func (p *pass) leave(reason error) error {
-	if p.mode == comparing {
+	if p.mode.isFinal() {
 		return difference(reason.Error())
 	}
 	p.count(func(r *Result) { r.Changing++ })
@@ -148,16 +148,16 @@ func (e *equalizer) isDeleted(ctx context.Context, id swift.Timestamp) bool {
 	return s3.Status(err) == http.StatusNotFound
 }
 
-// contradictsListing reports whether the source lacks the key that it has listed or, in a comparison, any of its versions.
+// contradictsListing reports whether the source lacks the key that it has listed or, in a final pass, any of its versions.
 func (e *equalizer) contradictsListing() bool {
-	if len(e.source) == 0 || e.mode != comparing {
+	if len(e.source) == 0 || !e.mode.isFinal() {
 		return len(e.source) == 0 && len(e.listed) > 0
 	}
 	has := map[string]bool{}
 	for _, v := range e.source {
 		has[v.ID] = true
 	}
-	return slices.ContainsFunc(e.listed, func(v s3.Version) bool { return !has[v.ID] })
+	return slices.ContainsFunc(e.listed, func(v s3.Version) bool { return v.ID != "" && !has[v.ID] })
 }
 
 func (e *equalizer) plan(ctx context.Context) (p plan, err error) {

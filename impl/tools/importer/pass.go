@@ -58,6 +58,8 @@ type Result struct {
 	CopiedBytes int64 `json:"copied_bytes"`
 	Removed     int64 `json:"removed"`
 	Updated     int64 `json:"updated"`
+	// Unlisted counts those of the copies that the source's listing lacks, and other calls have revealed.
+	Unlisted int64 `json:"unlisted"`
 	// Unverified counts the copies whose ETag is no checksum of their content.
 	Unverified int64 `json:"unverified"`
 	// Redated and NewIDs count the versions that a comparison has found with a later Last-Modified, and with another ID.
@@ -92,8 +94,12 @@ type mode int
 const (
 	copying    mode = iota // what the listings show to differ
 	correcting             // also metadata, tags and locks
+	auditing               // like correcting, but only for what another listing shows and the destination lacks (audit.go)
 	comparing              // like correcting, but it changes nothing
 )
+
+// isFinal reports whether no later pass would notice a key that this one leaves.
+func (m mode) isFinal() bool { return m == auditing || m == comparing }
 
 // pass goes through both buckets once.
 type pass struct {
@@ -117,12 +123,25 @@ func (p *pass) count(change func(*Result)) {
 	change(&p.result)
 }
 
-func (p *pass) run(parent context.Context) (Result, error) {
+// run makes the keys of both listings equal, or compares them.
+func (p *pass) run(ctx context.Context) (Result, error) {
+	source := func(ctx context.Context) iter.Seq2[[]s3.Version, error] { return p.From.Keys(ctx, p.versioned) }
+	return p.each(ctx, source, func(ctx context.Context, k key) error {
+		defer p.Progress.Keys.Add(int64(min(1, len(k.source))))
+		return p.equalize(ctx, k)
+	})
+}
+
+// lister lists the source.
+type lister func(context.Context) iter.Seq2[[]s3.Version, error]
+
+// each calls work concurrently for the keys of a listing and those of the destination, and records the outcomes.
+func (p *pass) each(parent context.Context, source lister, work func(context.Context, key) error) (Result, error) {
 	ctx, stop := context.WithCancelCause(parent)
 	defer stop(nil)
 	var g panics.Group
 	g.SetLimit(p.Concurrency)
-	for k, err := range merge(p.From.Keys(ctx, p.versioned), p.To.Keys(ctx, p.versioned)) {
+	for k, err := range merge(source(ctx), p.To.Keys(ctx, p.versioned)) {
 		if err != nil || ctx.Err() != nil {
 			stop(err)
 			break
@@ -130,8 +149,7 @@ func (p *pass) run(parent context.Context) (Result, error) {
 		p.count(func(r *Result) { r.Source.add(k.source) })
 		p.listed.add(k.source)
 		g.Go(func() error {
-			defer p.Progress.Keys.Add(int64(min(1, len(k.source))))
-			if err := p.note(ctx, k.name, p.equalize(ctx, k)); err != nil {
+			if err := p.note(ctx, k.name, work(ctx, k)); err != nil {
 				stop(err)
 			}
 			return nil
