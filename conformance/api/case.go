@@ -11,7 +11,7 @@
 //   - Cases run in parallel. Use a new account, e.newAccount, for anything that would disturb other
 //     cases: quotas, account ACLs, keys, exact counts.
 //   - A request that could change anything else is not sent, and fails the case; see package scope.
-//     To test that an account's owner may not do something, use e.delegatedAccount.
+//     To test that an owner may not change a setting of the account, use e.delegatedAccount.
 //   - Take the expected behaviour from Python Swift, not from apus.
 //   - Use e.Need or e.NeedTrue to skip the case, with a reason, if /info does not list a feature.
 //     Use e.Since for behaviour that a later Swift release introduced.

@@ -120,12 +120,10 @@ func accountManagementCases() []Case {
 			a.do("DELETE", "", query("x=y")).Status(400)
 			a.do("HEAD", "").Status(204)
 		}),
-		{"account-manage-owner", "PUT", "account", feature, "an owner cannot create or delete accounts", func(e *Env) {
-			e.NeedTrue("swift", "allow_account_management")
-			a := e.delegatedAccount()
-			a.do("PUT", "").Status(403)
-			a.do("DELETE", "").Status(403)
-		}},
+		managed("manage-owner", "PUT", "an owner cannot create accounts, or delete those of others", func(e, a *Env) {
+			e.do("PUT", "").Status(403)
+			a.withUser(&e.Target.Owner).do("DELETE", "").Status(403)
+		}),
 		{"account-name-too-long", "PUT", "account", feature, "a name over the limit returns 400", func(e *Env) {
 			a := e.admin()
 			e.NeedTrue("swift", "allow_account_management")
