@@ -77,7 +77,7 @@ func isBlank(n *yaml.Node) bool { return isNull(n) && n.Style == 0 && n.Value+n.
 
 var oddIndentation = regexp.MustCompile(`^ *([\t\x{a0}\x{2000}-\x{200b}\x{3000}])`)
 
-// checkLines reports whether all lines are free of the invisible faults for which the parser has no clear message.
+// checkLines reports whether all lines are free of the faults for which the parser has no clear message.
 func (d *decoder) checkLines(text string, isInvalid bool) bool {
 	number := 0
 	for line := range strings.Lines(text) {
@@ -89,6 +89,10 @@ func (d *decoder) checkLines(text string, isInvalid bool) bool {
 			d.add(number, "the line is indented with the character %U; YAML needs spaces", []rune(odd[1])[0])
 		case odd != nil && isInvalid: // JSON can have tabs
 			d.add(number, "the line is indented with a tab; YAML needs spaces")
+		case isInvalid && strings.Contains(line, ":\u00a0"):
+			d.add(number, "a colon is followed by a no-break space, U+00A0; YAML needs a plain one")
+		case isInvalid && strings.HasPrefix(line, "```"):
+			d.add(number, "the line is the fence of a code block in Markdown; remove it")
 		default:
 			continue
 		}
