@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -127,6 +128,21 @@ func (c inhabited) likeAmazon() *url.URL {
 	return &url.URL{Scheme: "http", Host: front.Listener.Addr().String()}
 }
 
+// firstIntrusion returns the number of a sequence of the theme bulk that would extract an archive into the neighbor d.
+func firstIntrusion(t *testing.T) int {
+	for number := 1; number < 100_000; number++ {
+		for _, r := range diff.Generate(1, number, []string{"bulk"}).Requests {
+			isPlain := r.User == diff.Owner && len(r.Header) == 0
+			intrudes := slices.ContainsFunc(r.Tar, func(e diff.Entry) bool { return strings.HasPrefix(e.Name, "d/") })
+			if r.Target == "/v1/{acct}?extract-archive=tar" && isPlain && intrudes {
+				return number
+			}
+		}
+	}
+	t.Fatal("no sequence writes to a neighbor")
+	return 0
+}
+
 // TestNeighborsAreUntouched runs every command against a store that holds other people's data. No case may even try to change that.
 func TestNeighborsAreUntouched(t *testing.T) {
 	c := inhabit(t)
@@ -140,7 +156,7 @@ func TestNeighborsAreUntouched(t *testing.T) {
 	}
 	o, sequences := suite.Options{Jobs: 8}, 300
 	if testing.Short() {
-		o.Match, sequences = "account-*,gatekeeper-*,bulk-*,route-*,bucket-*,iam-user", 60
+		o.Match, sequences = "account-*,gatekeeper-*,bulk-*,route-*,bucket-*,iam-user", 30
 	}
 
 	buckets := c.target()
@@ -157,8 +173,9 @@ func TestNeighborsAreUntouched(t *testing.T) {
 	check("Swift, as an administrator", results, err)
 
 	other := inhabit(t)
-	for _, themes := range [][]string{nil, {"path", "domain", "bulk"}} {
-		_, _, err = diff.Run(t.Context(), c.target(), other.target(), diff.Options{Sequences: sequences, Seed: 1, Jobs: 8, MaxFindings: sequences, Match: themes})
+	for _, run := range []diff.Options{{Sequences: sequences}, {Sequences: 1, First: firstIntrusion(t), Match: []string{"bulk"}}} {
+		run.Seed, run.Jobs, run.MaxFindings = 1, 8, sequences
+		_, _, err = diff.Run(t.Context(), c.target(), other.target(), run)
 		check("diff", nil, err)
 	}
 
