@@ -47,29 +47,6 @@ func checkLimit(u *user) error {
 
 func (u *user) limited() bool { return bucketsOf(u.groups) != nil }
 
-// groupsToStore returns the groups for a new token. They omit the names of a limited user's buckets,
-// which might not fit in a header.
-func (s *settings) groupsToStore(u *user) string {
-	if u.limited() {
-		return u.account + "," + u.id() + "," + bucketGroup
-	}
-	return u.allGroups
-}
-
-// applyLimit replaces a token's groups if its user is limited now, so that a limit also applies to
-// older tokens. It returns "" if the token's limit is no longer configured.
-func (s *settings) applyLimit(stored string) string {
-	_, rest, _ := strings.Cut(stored, ",")
-	id, rest, _ := strings.Cut(rest, ",")
-	switch u := s.users[id]; {
-	case u != nil && u.limited():
-		return u.allGroups
-	case rest == bucketGroup:
-		return ""
-	}
-	return stored
-}
-
 // limit holds the buckets of an authenticated user as "ACCOUNT/BUCKET". It is nil if the user is
 // not limited.
 type limit []string

@@ -10,7 +10,7 @@ import (
 	"apus/impl/middleware/filtertest"
 )
 
-func TestTokensFollowTheConfiguredLimit(t *testing.T) {
+func TestTokensNeverOutliveALimit(t *testing.T) {
 	const app = "user_test_app = key "
 	var many strings.Builder
 	for i := range 10_000 {
@@ -20,8 +20,8 @@ func TestTokensFollowTheConfiguredLimit(t *testing.T) {
 		before, after string // the user when the token is issued, and when it is used
 		allowed       string
 	}{
-		"limit added":   {app + ".admin", app + ".bucket=a", "a"},
-		"limit changed": {app + ".bucket=a", app + ".bucket=b", "b"},
+		"limit added":   {app + ".admin", app + ".bucket=a", ""},
+		"limit changed": {app + ".bucket=a", app + ".bucket=b", ""},
 		"limit removed": {app + ".bucket=a", app + ".admin", ""},
 		"user removed":  {app + ".bucket=a", "", ""},
 		"many buckets":  {app + many.String() + " .bucket=b", app + many.String() + " .bucket=b", "b"},

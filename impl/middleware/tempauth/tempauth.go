@@ -12,7 +12,8 @@
 //
 // Tokens are random ("AUTH_tk…"), with their groups stored in the cache. With fernet_key_<id>
 // and active_fernet_key_id, they instead carry their groups in encrypted form ("AUTH_ftk…", or
-// "AUTH_zftk…" if compressed) and need no cache.
+// "AUTH_zftk…" if compressed) and need no cache. A token ends when its user is removed, or gets another
+// key or other groups. Unlike in Swift, every proxy must therefore have all users in its configuration.
 //
 // S3 clients need no token: their access key is "account:user" and their secret is the user's
 // key. If access_key_account is set, an access key without a colon names a user of that
@@ -48,6 +49,7 @@ type settings struct {
 	allowOverrides bool
 	scheme         string // of storage URLs; "default" for the server's own
 	users          map[string]*user
+	byFingerprint  map[string]*user
 	keyAccount     string // account of access keys that name none; may be empty
 	keys           fernetKeys
 	beforeIAM      bool // the iam filter follows, and may know a user who fails to log in here
@@ -85,9 +87,11 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		}
 		s.requireGroup[p] = strings.TrimSpace(opts.String(name+"require_group", opts.String("require_group", "")))
 	}
-	s.users = readUsers(opts, s.prefixes[0])
+	s.users, s.byFingerprint = readUsers(opts, s.prefixes[0]), map[string]*user{}
 	for _, u := range s.users {
 		u.allGroups, u.identity = s.groupsOf(u), s.newIdentity(u)
+		u.fingerprint = fingerprintOf(u)
+		s.byFingerprint[u.fingerprint] = u
 	}
 	s.beforeIAM = slices.Contains(env.After, "iam")
 	env.Info.Provide(middleware.ConfiguredUsers(s))
@@ -216,7 +220,7 @@ func (s *settings) newIdentity(u *user) *access.Identity {
 	return who
 }
 
-// identityOf returns the identity of "account:user". A token outlives the removal of its user from the configuration.
+// identityOf returns the identity of "account:user". If either contains a comma, name is only a part of that.
 func (s *settings) identityOf(name string) *access.Identity {
 	if u := s.users[name]; u != nil {
 		return u.identity
@@ -239,15 +243,23 @@ func (f *filter) anonymous(req *web.Request) {
 	prefix, managed := f.accountPrefix(account)
 	switch {
 	case account != "" && managed && prefix != "", f.prefixes[0] == "" && req.Authorize == nil:
-		if groups, _ := currentUser(req); groups == "" {
-			req.DecideFor(access.Anyone(), f.authorize)
-		} else { // a sub-request without the token of its request
-			req.Decide(f.authorize)
-		}
+		req.DecideFor(f.senderWithoutToken(req), f.authorize)
 		req.CleanACL = acl.Clean
 	default:
 		f.denyUnlessDecided(req)
 	}
+}
+
+// senderWithoutToken returns the sender of a request that has no token, which may be a sub-request of one that has. It is nil for another filter's user.
+func (s *settings) senderWithoutToken(req *web.Request) access.Sender {
+	groups, id := currentUser(req)
+	if groups == "" {
+		return access.Anyone()
+	}
+	if u := s.users[id]; u != nil && strings.HasPrefix(groups, u.account+","+id) {
+		return u.identity
+	}
+	return nil
 }
 
 // denyUnlessDecided denies the request, unless another auth filter has set Authorize.

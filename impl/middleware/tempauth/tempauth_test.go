@@ -47,12 +47,18 @@ type fixture struct {
 
 func build(t *testing.T, options string, cache bool, responses ...func(*web.Request) *web.Response) *fixture {
 	t.Helper()
+	return buildWith(t, users+options, cache, responses...)
+}
+
+// buildWith is build without the usual users.
+func buildWith(t *testing.T, options string, cache bool, responses ...func(*web.Request) *web.Response) *fixture {
+	t.Helper()
 	f := &fixture{t: t, clock: filtertest.NewClock(1_800_000_000), next: filtertest.NewNext(responses...)}
 	if cache {
 		f.cache = memcache.NewLocal(1<<20, f.clock)
 	}
 	ev := &event.Sink{Count: func(e event.Count) { f.counts = append(f.counts, e.Scope+" "+e.Name) }}
-	filter, env := filtertest.Filter(t, tempauth.New, &host.Host{Clock: f.clock}, users+options, ev)
+	filter, env := filtertest.Filter(t, tempauth.New, &host.Host{Clock: f.clock}, options, ev)
 	f.h = filter(f.next)
 	if env.Info.Public()["tempauth"] == nil {
 		t.Error("tempauth is not in /info")
@@ -227,7 +233,8 @@ func TestForeignFernetTokens(t *testing.T) {
 	filtertest.TrackBodies(t)
 	for name, token := range foreignTokens {
 		t.Run(name, func(t *testing.T) {
-			f := build(t, fernetOptions, false)
+			groups := strings.ReplaceAll(strings.TrimPrefix(foreignGroups[name], "test,test:tester,"), ",", " ")
+			f := buildWith(t, fernetOptions+"user_test_tester = testing "+groups, false)
 			if got := f.do("GET", "/v1/AUTH_test", "X-Auth-Token", token); got.Status != 404 {
 				t.Fatalf("status %d", got.Status)
 			}

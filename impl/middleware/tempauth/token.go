@@ -15,7 +15,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -69,48 +68,48 @@ func readFernetKeys(opts *config.Section) fernetKeys {
 	return keys
 }
 
-// tokenGroups returns the groups of a token, or "" if it is invalid.
-func (s *settings) tokenGroups(ctx context.Context, cache web.Cache, token string) string {
-	return s.applyLimit(s.storedGroups(ctx, cache, token))
+// tokenContent is what a token says about its user.
+type tokenContent struct {
+	groups string
+	issued float64 // in seconds since 1970
+	cached bool    // otherwise it is a Fernet token
 }
 
-// storedGroups returns the groups with which a token was issued, or "" if it is invalid.
-func (s *settings) storedGroups(ctx context.Context, cache web.Cache, token string) string {
+// openToken returns the content of a token, unless it is forged or has expired.
+func (s *settings) openToken(ctx context.Context, cache web.Cache, token string) (_ tokenContent, ok bool) {
 	rest, ok := strings.CutPrefix(token, s.prefixes[0])
 	if !ok {
-		return ""
+		return tokenContent{}, false
 	}
-	if t, ok := strings.CutPrefix(rest, compressedToken); ok {
-		if g := inflate(s.openFernet(t)); g != "" {
-			return g
-		}
+	if sealed, ok := strings.CutPrefix(rest, compressedToken); ok {
+		message, issued := s.openFernet(sealed)
+		groups := inflate(message)
+		return tokenContent{groups: groups, issued: unix(issued)}, groups != ""
 	}
-	if t, ok := strings.CutPrefix(rest, fernetToken); ok {
-		if g := s.openFernet(t); len(g) > 0 {
-			return string(g)
-		}
+	if sealed, ok := strings.CutPrefix(rest, fernetToken); ok {
+		message, issued := s.openFernet(sealed)
+		return tokenContent{groups: string(message), issued: unix(issued)}, len(message) > 0
 	}
-	if strings.HasPrefix(rest, cachedToken) && cache != nil {
-		if c, ok := s.lookupToken(ctx, cache, token); ok {
-			return c.groups
-		}
+	if !strings.HasPrefix(rest, cachedToken) || cache == nil {
+		return tokenContent{}, false
 	}
-	return ""
+	c, ok := s.lookupToken(ctx, cache, token)
+	return tokenContent{groups: c.groups, issued: c.expires - s.tokenLife.Seconds(), cached: true}, ok
 }
 
 // openFernet decrypts a token that has not expired. It checks the age against the host's
 // clock, instead of letting the fernet package use the system's.
-func (s *settings) openFernet(token string) []byte {
+func (s *settings) openFernet(token string) (message []byte, issued time.Time) {
 	raw, err := base64.URLEncoding.DecodeString(token)
 	if err != nil || len(raw) < 9 || len(s.keys.all) == 0 {
-		return nil
+		return nil, issued
 	}
-	issuedAt := time.Unix(int64(binary.BigEndian.Uint64(raw[1:9])), 0)
+	issued = time.Unix(int64(binary.BigEndian.Uint64(raw[1:9])), 0)
 	now := s.clock.Now()
-	if now.Sub(issuedAt) > s.tokenLife || issuedAt.Sub(now) > maxFernetSkew {
-		return nil
+	if now.Sub(issued) > s.tokenLife || issued.Sub(now) > maxFernetSkew {
+		return nil, issued
 	}
-	return fernet.VerifyAndDecrypt([]byte(token), 0, s.keys.all)
+	return fernet.VerifyAndDecrypt([]byte(token), 0, s.keys.all), issued
 }
 
 func inflate(b []byte) string {
@@ -165,9 +164,9 @@ func unix(t time.Time) float64 { return float64(t.UnixNano()) / 1e9 }
 var errNoTokens = errors.New("cannot issue tokens: put a cache filter before tempauth, or set active_fernet_key_id and fernet_key_<id>")
 
 // issue returns a valid token for u and its remaining lifetime. A cached token is reused as
-// long as the user's groups are unchanged.
+// long as the user's key and groups are unchanged.
 func (s *settings) issue(ctx context.Context, cache web.Cache, u *user) (string, time.Duration, error) {
-	groups := s.groupsToStore(u)
+	groups := groupsToStore(u)
 	if cache != nil {
 		if token, life, ok := s.reusableToken(ctx, cache, u, groups); ok {
 			return token, life, nil
@@ -203,18 +202,14 @@ func (s *settings) reusableToken(ctx context.Context, cache web.Cache, u *user, 
 	if !ok || json.Unmarshal(b, &token) != nil {
 		return "", 0, false
 	}
+	if s.tokenGroups(ctx, cache, token) == "" { // it removes a revoked token from the cache
+		return "", 0, false
+	}
 	c, ok := s.lookupToken(ctx, cache, token)
-	if !ok || !sameGroups(c.groups, groups) {
+	if !ok || c.groups != groups {
 		return "", 0, false
 	}
 	return token, time.Duration((c.expires - unix(s.clock.Now())) * 1e9), true
-}
-
-func sameGroups(a, b string) bool {
-	x, y := strings.Split(a, ","), strings.Split(b, ",")
-	sort.Strings(x)
-	sort.Strings(y)
-	return strings.Join(x, ",") == strings.Join(y, ",")
 }
 
 // serveAuth serves token requests.

@@ -18,6 +18,7 @@ type user struct {
 	groups        []string
 	url           string
 	allGroups     string // see settings.groupsOf
+	fingerprint   string // changes with the name, the key or the groups
 	identity      *access.Identity
 }
 
@@ -117,10 +118,13 @@ func (s *settings) groupsOf(u *user) string {
 
 // Fingerprint implements middleware.ConfiguredUsers.
 func (s *settings) Fingerprint(id string) string {
-	u := s.users[id]
-	if u == nil {
-		return ""
+	if u := s.users[id]; u != nil {
+		return u.fingerprint
 	}
+	return ""
+}
+
+func fingerprintOf(u *user) string {
 	sum := sha256.Sum256([]byte(u.secret + " " + u.allGroups))
 	return base64.RawURLEncoding.EncodeToString(sum[:12])
 }
