@@ -53,17 +53,9 @@ var linkWrites = map[string]func(w *world, user string) int{
 	},
 }
 
-// refusalOf returns the status of a read that may not follow one of the linkWrites.
-func refusalOf(name string) int {
-	if name == "static large object" {
-		return http.StatusConflict // as for any segment that cannot be read
-	}
-	return http.StatusForbidden
-}
-
 func TestGrantsExtendOnlyThroughLinksOfTheOwner(t *testing.T) {
 	for name, write := range linkWrites {
-		for user, want := range map[string]int{"tester": http.StatusOK, "limited": refusalOf(name)} {
+		for user, want := range map[string]int{"tester": http.StatusOK, "limited": http.StatusForbidden} {
 			for _, versioned := range []bool{false, true} {
 				t.Run(fmt.Sprint(name, "/", user, "/", versioned), func(t *testing.T) {
 					w := newLinkWorld(t, versioned)
@@ -101,7 +93,7 @@ func TestLinkOutlastsTheSettingsOfItsBucket(t *testing.T) {
 			w.Set("bucket", "X-Container-Read", "test:guest", "X-Container-Write", "test:guest")
 			require.Less(t, write(w, "guest"), 300)
 			w.Set("bucket", "X-Container-Read", "", "X-Container-Write", "", acl.HadWritersHeader, "")
-			w.wantStatus(refusalOf(name), "guest", "GET", "/bucket/link", "")
+			w.wantStatus(http.StatusForbidden, "guest", "GET", "/bucket/link", "")
 		})
 	}
 }
@@ -147,7 +139,7 @@ func TestPolicyExtendsOnlyToTheSegmentsOfAnotherUsersLink(t *testing.T) {
 		require.Less(t, write(w, "limited"), 300)
 		for _, policy := range []string{keyRule("Allow", "GetObject", "link"), byTag} {
 			w.putPolicy(policy)
-			w.wantStatus(refusalOf(name), "guest", "GET", "/bucket/link", "")
+			w.wantStatus(http.StatusForbidden, "guest", "GET", "/bucket/link", "")
 		}
 		w.putPolicy(rule("Allow", "GetObject") + "," + keyRule("Allow", "*", "link"))
 		if name == "static large object" {

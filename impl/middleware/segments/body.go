@@ -32,9 +32,19 @@ func NewBody(f *Fetcher, size int64, pieces func(start, end int64) Source) *Body
 // Open opens the first segment.
 func (b *Body) Open() (err error) {
 	if b.full == nil {
-		b.full, err = b.f.stream(b.pieces(0, b.size), b.size)
+		b.full, err = b.open(0, b.size)
 	}
 	return err
+}
+
+// open opens the first segment of a range, as pieces takes it.
+func (b *Body) open(start, end int64) (*stream, error) {
+	if b.f.isS3() && b.f.req.Authorize != nil && start != end {
+		if err := b.f.checkAccess(b.pieces(start, end)); err != nil {
+			return nil, err
+		}
+	}
+	return b.f.stream(b.pieces(start, end), end-start)
 }
 
 func (b *Body) Read(p []byte) (int, error) {
@@ -68,7 +78,7 @@ func (b *Body) OpenRange(start, end int64) (io.ReadCloser, error) {
 	if err := assert.Check(0 <= start && start <= end && end <= b.size, "a range lies within its large object", start, end, b.size); err != nil {
 		return nil, err
 	}
-	s, err := b.f.stream(b.pieces(start, end), end-start)
+	s, err := b.open(start, end)
 	if err != nil {
 		return nil, err
 	}

@@ -75,6 +75,7 @@ type Fetcher struct {
 	limits Limits
 	watch  host.Stopwatch
 	pacer  pacer
+	denied bool // the client may not read a segment
 }
 
 // NewFetcher returns a Fetcher that retains ctx, which must live as long as the bodies that
@@ -112,14 +113,22 @@ func (f *Fetcher) Get(name string, header ...string) (*web.Response, error) {
 	return resp, nil
 }
 
-func (f *Fetcher) send(name string, header []string) *web.Response {
+// request returns the request for an object in its stored form.
+func (f *Fetcher) request(name string) *web.Request {
 	version, path, _ := f.req.Swift()
 	req := Sub(f.req, http.MethodGet, "/"+version+"/"+path.Account+name, f.source, "MultipartGET")
 	req.RawQuery = "multipart-manifest=get"
+	return req
+}
+
+func (f *Fetcher) send(name string, header []string) *web.Response {
+	req := f.request(name)
 	for i := 0; i+1 < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 	}
-	return f.next.Serve(f.ctx, req)
+	resp := f.next.Serve(f.ctx, req)
+	f.denied = f.denied || isDenial(resp)
+	return resp
 }
 
 // statusError discards a response that is not 2xx, and returns its error.

@@ -22,6 +22,10 @@ func (b *Body) Serve(req *web.Request, resp *web.Response, conditions web.Condit
 	if resp.Status != http.StatusConflict {
 		return resp
 	}
+	if b.f.denied && b.f.isS3() {
+		resp.Discard()
+		return web.NewResponse(http.StatusForbidden)
+	}
 	for name, values := range manifest {
 		sysmeta := strings.HasPrefix(name, "X-Object-Sysmeta-") || strings.HasPrefix(name, "X-Object-Transient-Sysmeta-")
 		if sysmeta || name == swift.BackendTimestamp || name == "Content-Location" {
