@@ -123,6 +123,22 @@ func exposureCases() []Case {
 			s.anonymous("GET", b+"/o").status(401, 403, 404)
 			e.do("GET", b+"/o", as(e.guestUser())).status(403, 404)
 		}},
+		{"exposure-private-then-public", "GET", "object", f, "a private object stays private when its bucket becomes public", func(e *Env) {
+			s, b := e.swiftAccount(), e.bucket()
+			p := e.put(b, "o", "x", hdr("X-Amz-Acl", "private"))
+			e.do("PUT", b, query("acl"), hdr("X-Amz-Acl", "public-read")).status(200)
+			s.anonymous("GET", p).status(401, 403)
+			e.do("GET", p, as(e.guestUser())).status(403)
+			s.owner("GET", p).status(200)
+		}},
+		{"exposure-deny-in-swift", "GET", "object", f, "a Deny binds the account's owner in the Swift API too: 403", func(e *Env) {
+			s, b := e.swiftAccount(), e.bucket()
+			p := e.put(b, "o", "x")
+			e.putPolicy(b, statement("Deny", "GetObject DeleteObject", b, "/o"))
+			s.owner("GET", p).status(403)
+			s.owner("DELETE", p).status(403)
+			e.do("DELETE", b, query("policy")).status(204)
+		}},
 		{"exposure-form-types", "POST", "container", f, "each item of a form's Content-Type must meet starts-with: 403", func(e *Env) {
 			b := e.bucket()
 			conditions := fmt.Sprintf(`{"bucket": %q}, {"key": "o"}, ["starts-with", "$Content-Type", "image/"], {"x-amz-algorithm": %q},

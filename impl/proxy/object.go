@@ -147,6 +147,10 @@ func readObject(c *call) *web.Response {
 		resp = c.getObject(t, unranged)
 	}
 	c.noteQuorum(t, resp.Status)
+	if c.req.NeedsPermit() && !c.req.Meta.Permit.Opens(effect.TargetOf(c.path), resp.Header) {
+		resp.Abandon()
+		return web.NewResponse(http.StatusForbidden)
+	}
 	if c.foundOtherObject(resp) {
 		resp.Abandon()
 		return web.Plain(http.StatusServiceUnavailable, "The object has changed since the request was authorized. Repeat it.")

@@ -95,7 +95,9 @@ func (p *process) restart(ctx context.Context, e *Encryption) error {
 	if p.current() == nil {
 		return nil
 	}
-	defer e.endOutage(p.machine, from)
+	if e != nil {
+		defer e.endOutage(p.machine, from)
+	}
 	if err := p.shutdown(true); err != nil {
 		return err
 	}

@@ -13,6 +13,12 @@ func accessBugs() []Mutant {
 	return []Mutant{
 		foundBy("access", "administrator-ignores-deny", "an IAM administrator deletes through the Swift API what a bucket policy denies it", "access/changed",
 			Edit{"impl/middleware/access/gate.go", "	v := facts.decide(a)\n", "	v := facts.decide(a)\nif req.Owner && v.Outcome == Denied && facts.who.Class == IAM {\nv.Outcome = ByACL\n}\n"}),
+		foundBy("access", "owner-ignores-deny-in-swift", "without policies_in_swift_api, a Deny does not bind the account's owner in the Swift API", "access/not-refused",
+			Edit{"impl/middleware/access/decide.go", "v := d.byPolicies(effects); !v.Allowed() {", "v := d.byPolicies(effects); !v.Allowed() && !owner {"}),
+		foundBy("access", "bucket-acl-opens-private-object", "the read ACL of a bucket opens an object that was uploaded as private", "access/disclosed",
+			Edit{"impl/middleware/access/private.go", "|| allowedWithoutACL() {", "|| allowedWithoutACL != nil {"}),
+		foundBy("access", "token-outlives-key", "a Swift token works after its tempauth user has got another key", "access/not-revoked",
+			Edit{"impl/middleware/tempauth/users.go", `u.secret + " " + u.allGroups`, "u.allGroups"}),
 		foundBy("access", "post-expires-version", "a user who may not delete versions destroys one with a Swift POST that sets an expiry", "access/changed",
 			postAddsIf(expiring)),
 		foundBy("access", "post-alters-version", "a user with only PutObject changes the metadata or the bytes of a version with a Swift POST", "access/changed",

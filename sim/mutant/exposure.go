@@ -18,7 +18,7 @@ func exposureBugs() []Mutant {
 		one("s3-parts-keep-copied-acl", "exposure-parts-revoked", "parts stay public after the ACL of their bucket is revoked",
 			Edit{dir + "part_access.go", "effectiveACL(have, aclForParts(have, req.Method, path, use))", "joinACLs(own, aclForParts(have, req.Method, path, use))"}),
 		one("s3-parts-of-old-versions-public", "exposure-parts-old", "readers of a bucket can read the parts of old versions",
-			Edit{dir + "part_access.go", "case !resp.OK() || resp.Header.Get(uploadIDSysmeta) != id:", `case !resp.OK() || id == "":`}),
+			Edit{dir + "part_access.go", "resp.Header.Get(uploadIDSysmeta) == id", `id != ""`}),
 		one("s3-copy-from-parts", "exposure-parts-copied", "copying from the parts container bypasses a Deny statement",
 			Edit{dir + "access.go", "partsBucket(o.bucket); parts {", `partsBucket(o.bucket); parts && o.key == "" {`}),
 		{
@@ -30,7 +30,7 @@ func exposureBugs() []Mutant {
 			},
 		},
 		one("s3-private-acl-ignored", "exposure-private-object", "an object uploaded as private to a public bucket is public",
-			Edit{dir + "public_access.go", "\treturn s.checkObjectACL(list, canned)\n", "	return nil\n"}),
+			Edit{dir + "acl.go", "isPrivateACL(canned) && swiftPath(r).IsObject()", "isPrivateACL(canned) && r == nil"}),
 		one("s3-form-type-list", "exposure-form-types", "a form that is limited to images stores a page that browsers run",
 			Edit{dir + "form/policy.go", `if c.field != "content-type" {`, `if c.field != "" {`}),
 		one("s3-anonymous-overrides", "exposure-overrides", "an anonymous client can have a public object served as HTML",

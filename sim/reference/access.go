@@ -1,6 +1,9 @@
 package reference
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Action is what a request needs the right to do.
 type Action string
@@ -52,12 +55,12 @@ func (x *execution) may(s Settings, a Action, key string) bool {
 	switch {
 	case key == Vault, x.User == Excluded:
 		return x.User == Owner
-	case !x.evaluatesPolicy() && x.User != Owner && s.Policy.Deny:
+	case !x.obeysAllows() && x.User != Owner && s.Policy.Deny:
 		return false
 	case x.User == TempURL:
 		return key == x.Key
 	}
-	if applies, allows := s.decision(x.User, a, key, x.VersionID); applies && x.evaluatesPolicy() {
+	if applies, allows := s.decision(x.User, a, key, x.VersionID); applies && (!allows || x.obeysAllows()) {
 		return allows
 	}
 	if x.usesGrants() {
@@ -72,8 +75,22 @@ func (x *execution) hasOnlyWriteACL(s Settings) bool {
 	return x.User == Guest && !applies && !x.usesGrants()
 }
 
-// evaluatesPolicy reports whether the bucket's policy applies to the request. Otherwise any Deny closes the bucket to all but its owner.
-func (x *execution) evaluatesPolicy() bool { return !x.Swift || x.PoliciesInSwift && x.User != TempURL }
+// obeysAllows reports whether the bucket's policy can allow the request. Otherwise any Deny closes the bucket to all but its owner.
+func (x *execution) obeysAllows() bool { return !x.Swift || x.PoliciesInSwift && x.User != TempURL }
+
+// isPrivate reports whether a version is closed to a user whom only the bucket's ACL admits.
+func (x *execution) isPrivate(v Version) bool {
+	if v.Privacy.ACL == "" || v.Privacy.Owner == x.User && x.User != Anonymous {
+		return false
+	}
+	return !slices.Contains([]User{Owner, Limited, TempURL}, x.User)
+}
+
+// keepsPrivate is isPrivate for a version that the request names, which the policy may open.
+func (x *execution) keepsPrivate(s Settings, v Version, key, id string) bool {
+	_, allows := s.decision(x.User, ReadObject, key, id)
+	return x.isPrivate(v) && !(allows && x.obeysAllows())
+}
 
 // admit checks that the bucket exists and that the user may act on the request's key. It returns
 // the settings, or false and the refusal.
@@ -106,7 +123,7 @@ func (x *execution) comparesDeniedETag(s Settings, write Action) bool {
 // denies reports whether the policy applies to the request, and denies it an action on a key.
 func (x *execution) denies(s Settings, a Action, key string) bool {
 	applies, allows := s.decision(x.User, a, key, "")
-	return applies && !allows && x.evaluatesPolicy()
+	return applies && !allows
 }
 
 // setsDeniedExpiry reports whether a write sets an expiry time, although the policy denies the deletion of the key.
@@ -119,8 +136,7 @@ func (x *execution) setsDeniedExpiry(s Settings) bool {
 func (x *execution) mayNeedDeniedAction(s Settings) bool {
 	denied := s.Policy.Deny && s.Policy.Everyone && s.Policy.Key == x.Key
 	dependsOnObject := x.Kind == Copy || x.Kind == Post && s.Versioning != ""
-	inSwift := x.Swift && x.evaluatesPolicy()
-	return denied && dependsOnObject && inSwift
+	return denied && dependsOnObject && x.Swift
 }
 
 // setsDeniedAttribute reports whether a request sets tags, a retention or a legal hold that the policy denies.

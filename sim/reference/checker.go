@@ -17,7 +17,7 @@ type Config struct {
 	DefaultChecksum string
 	// S3ACL reports that the option s3_acl is on, so that grants decide about S3 requests.
 	S3ACL bool
-	// PoliciesInSwift reports that the option policies_in_swift_api is on.
+	// PoliciesInSwift reports that the option policies_in_swift_api is on, so that an Allow counts in the Swift API.
 	PoliciesInSwift bool
 	// Keystone reports that Keystone gets the signatures that tempauth does not accept.
 	Keystone bool

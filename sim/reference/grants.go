@@ -90,6 +90,9 @@ func (x *execution) bucketGrantsAllow(s Settings, a Action) bool {
 func (x *execution) lookUpGranted(s Settings, l level, name, id string, p permission) (Version, Result, bool) {
 	v, refusal, ok := x.lookUp(l, name, id)
 	if !x.usesGrants() {
+		if ok && p == toRead && x.keepsPrivate(s, v, name, id) {
+			return Version{}, forbidden(), false
+		}
 		return v, refusal, ok
 	}
 	_, byPolicy := s.decision(x.User, ReadObject, name, id)

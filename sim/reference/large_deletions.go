@@ -10,7 +10,7 @@ func (x *execution) deleteSLO() Result {
 	}
 	v, _, ok := x.lookUp(anyReplica, x.Key, x.VersionID)
 	switch {
-	case x.PoliciesInSwift && slices.ContainsFunc(v.Segments, func(seg Segment) bool { return x.denies(s, DeleteObject, seg.Key) }):
+	case slices.ContainsFunc(v.Segments, func(seg Segment) bool { return x.denies(s, DeleteObject, seg.Key) }):
 		x.undefined = "the deletion of a large object with a protected segment is not modelled"
 	case s.Versioning == Enabled && ok && v.Layout == Static && x.Swift && !x.Async && !x.indefinite && !x.inFlux():
 		return x.deleteVersionedSLO(v)

@@ -68,6 +68,14 @@ func (x *execution) gotData() bool {
 	return r.OK() && (whole || x.Kind == Copy || x.Kind == UploadPart || r.Body != nil && *r.Body != "")
 }
 
+// authorizesAllSegments reports whether the request is a download of a whole object in the S3 API, which a denied segment refuses at once.
+func (x *execution) authorizesAllSegments() bool {
+	whole := x.Range == nil && x.Part == 0 && x.IfMatch+x.IfNoneMatch == ""
+	return !x.Swift && x.Kind == Get && whole
+}
+
+func (x *execution) isRefusedInS3() bool { return !x.Swift && x.Result.Status == http.StatusForbidden }
+
 // resolve follows symlinks and the manifests of large objects. It returns false and the response
 // if that does not lead to known data.
 func (x *execution) resolve(s Settings, l level, v Version) (object, Result, bool) {
@@ -84,6 +92,9 @@ func (x *execution) resolve(s Settings, l level, v Version) (object, Result, boo
 			return object{}, forbidden(), false
 		}
 		target, refusal, ok := x.lookUp(l, v.Source, "")
+		if ok && x.isPrivate(target) {
+			return object{}, forbidden(), false
+		}
 		if ok && target.Layout > Multipart || ok && v.SourceETag != "" && target.Layout != Plain {
 			return object{}, unspecified(), false
 		}
@@ -94,12 +105,16 @@ func (x *execution) resolve(s Settings, l level, v Version) (object, Result, boo
 	case Static:
 		o := object{Version: v}
 		for i, seg := range v.Segments {
-			if !reaches(seg.Key) && x.gotData() {
+			if !reaches(seg.Key) && (x.gotData() || x.authorizesAllSegments()) {
 				return o, forbidden(), false
 			}
 			now, _, ok := x.lookUp(anyReplica, seg.Key, "")
+			closed := !reaches(seg.Key) || ok && x.isPrivate(now)
+			if closed && x.isRefusedInS3() {
+				return o, forbidden(), false
+			}
 			o.headless = o.headless || i == 0 && !ok
-			o.broken = o.broken || !ok || now.ETag != seg.ETag || now.Layout != Plain || !reaches(seg.Key)
+			o.broken = o.broken || !ok || now.ETag != seg.ETag || now.Layout != Plain || closed
 		}
 		return o, Result{}, true
 	case Dynamic:
@@ -125,7 +140,7 @@ func (x *execution) concatenate(prefix string) (Content, bool) {
 	var pieces []piece
 	for _, name := range x.keys {
 		if v, ok := x.state().Keys[name].Object(); ok && strings.HasPrefix(name, prefix) {
-			if v.Layout != Plain || v.Expires != 0 {
+			if v.Layout != Plain || v.Expires != 0 || x.isPrivate(v) {
 				return Content{}, false
 			}
 			pieces = append(pieces, piece{Content: v.Data})

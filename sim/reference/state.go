@@ -183,6 +183,7 @@ type Version struct {
 	SourceETag string
 
 	Grants         Grants
+	Privacy        Grants // its uploader and Private, if it was uploaded so without [Config.S3ACL]
 	Metadata, Tags int
 	Type           int // the step that set the content type; 0 if that is unspecified
 	Mode           string
@@ -359,6 +360,7 @@ func (v *Version) appendTo(text []byte) []byte {
 	}
 	text = append(append(append(text, v.ID...), v.Data.MD5...), v.Mode...)
 	text = append(append(text, v.Grants.Owner...), v.Grants.ACL...)
+	text = append(append(text, v.Privacy.Owner...), v.Privacy.ACL...)
 	return strconv.AppendBool(strconv.AppendBool(text, v.Hold), v.Tentative)
 }
 

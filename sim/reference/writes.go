@@ -9,6 +9,9 @@ import (
 // newVersion returns a version with the attributes that the request gives it.
 func (x *execution) newVersion(s Settings) Version {
 	v := Version{Step: x.Step, Metadata: x.Step, Written: instant(x.Start), Hold: x.Hold, Grants: x.grantsOfWrite()}
+	if x.ACL == Private && !x.S3ACL {
+		v.Privacy = Grants{x.User, Private}
+	}
 	if x.SendsType() {
 		v.Type = x.Step
 	}
@@ -34,9 +37,6 @@ func (x *execution) put() Result {
 		return x.refusedEarly(refusal)
 	} else if !ok {
 		return refusal
-	}
-	if x.ACL == Private && !x.S3ACL && s.ACL.Public && !s.Block { // objects have the ACL of their bucket
-		return x.refusedEarly(badRequest())
 	}
 	if x.User == Limited && x.Source == Vault { // others would follow the reference with their own rights
 		return forbidden()
@@ -89,6 +89,9 @@ func (x *execution) checkTarget(s Settings) (Result, bool) {
 		return forbidden(), false
 	}
 	target, _, ok := x.lookUp(anyReplica, x.Source, "")
+	if ok && x.keepsPrivate(s, target, x.Source, "") {
+		return forbidden(), false
+	}
 	return conflict(), ok && x.etagMatches(target, x.SourceIfMatch)
 }
 
@@ -99,7 +102,7 @@ func (x *execution) assemble(s Settings, v *Version) bool {
 	for _, seg := range x.Segments {
 		found, _, ok := x.lookUp(anyReplica, seg.Key, "")
 		switch size := len(found.Data.Text); {
-		case !ok || !x.may(s, ReadObject, seg.Key):
+		case !ok || !x.may(s, ReadObject, seg.Key) || x.keepsPrivate(s, found, seg.Key, ""):
 			return false
 		case found.Layout != Plain:
 			v.Layout = Opaque
@@ -171,6 +174,9 @@ func (x *execution) copy() Result {
 	}
 	if x.Swift { // it copies all sysmeta
 		v.Grants = from.Grants
+	}
+	if x.Source == x.Key && x.ACL == "" {
+		v.Privacy = from.Privacy
 	}
 	if !x.SendsType() && !x.mixesWrites(x.Source) {
 		v.Type = from.Type

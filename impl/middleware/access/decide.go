@@ -31,6 +31,8 @@ type Facts interface {
 	// ACL returns the refusal of the ACLs or the auth filter, or else whether they know the sender as the owner.
 	// unallowed is the first action that no policy has allowed, if there is one.
 	ACL(unallowed string) (owner bool, refusal error)
+	// ObeysAllows reports whether an Allow in a bucket policy gives rights to configured users and anonymous clients.
+	ObeysAllows() bool
 	// Locked reports whether Object Lock closes a bucket, or any bucket of an account, to this request's changes.
 	Locked(on effect.Target) (bool, error)
 	// Steps returns the counter that bounds the work of several decisions together, or nil.
@@ -50,13 +52,18 @@ type Bucket struct {
 //
 // A Deny of any action refuses the request. If the policies allow all actions, ACLs do not matter. Otherwise the ACLs
 // decide about the whole request. Object Lock comes last, so that it reveals nothing to strangers.
+//
+// A sender to whom an Allow gives nothing must first pass the ACLs, and is kept out of a bucket with any Deny unless it is an owner.
 func Decide(who *Identity, effects []effect.Effect, facts Facts) Verdict {
 	d := decision{who, facts}
 	var v Verdict
-	if who.Class == Unidentified {
-		v = d.withoutPolicies(effects)
-	} else {
+	switch {
+	case who.Class == Peer:
+		v = Verdict{Outcome: ByACL}
+	case d.countsAllows():
 		v = d.byPolicies(effects)
+	default:
+		v = d.withoutAllows(effects)
 	}
 	if v.Allowed() {
 		v = d.unlessLocked(effects, v)
@@ -71,14 +78,25 @@ type decision struct {
 	facts Facts
 }
 
-// assertJustified checks the limits that hold for every request that is allowed. It asks for no facts.
+// countsAllows reports whether a policy can give the sender a right.
+func (d decision) countsAllows() bool {
+	switch d.who.Class {
+	case IAM:
+		return true
+	case Anonymous, Configured:
+		return d.facts.ObeysAllows()
+	}
+	return false
+}
+
+// assertJustified checks the limits that hold for every request that is allowed. It causes no lookups.
 func (d decision) assertJustified(v Verdict, effects []effect.Effect) {
 	if !v.Allowed() {
 		return
 	}
 	assert.That(v.Err == nil && v.Action == "", "a request is not allowed after an error or a refused action", v.Action)
-	if d.who.Class == Unidentified {
-		assert.That(v.Outcome == ByACL, "no policy allows a sender whom it cannot name")
+	if !d.countsAllows() {
+		assert.That(v.Outcome == ByACL, "no policy allows a sender for whom only its Deny counts")
 		return
 	}
 	for _, e := range effects {
@@ -87,14 +105,25 @@ func (d decision) assertJustified(v Verdict, effects []effect.Effect) {
 	}
 }
 
-// withoutPolicies decides about an Unidentified sender.
-func (d decision) withoutPolicies(effects []effect.Effect) Verdict {
-	switch owner, refusal := d.facts.ACL(""); {
-	case refusal != nil:
+// withoutAllows decides about a sender whom policies can only restrict.
+func (d decision) withoutAllows(effects []effect.Effect) Verdict {
+	owner, refusal := d.facts.ACL("")
+	if refusal != nil {
 		return Verdict{Outcome: NotAllowed, Err: refusal, On: effects[0].On}
-	case owner:
-		return Verdict{Outcome: ByACL}
 	}
+	if !owner {
+		if v := d.unlessClosed(effects); !v.Allowed() {
+			return v
+		}
+	}
+	if v := d.byPolicies(effects); !v.Allowed() {
+		return v
+	}
+	return Verdict{Outcome: ByACL}
+}
+
+// unlessClosed refuses what a request asks of a bucket whose policy has any Deny.
+func (d decision) unlessClosed(effects []effect.Effect) Verdict {
 	for _, e := range effects {
 		if e.Need != effect.Required {
 			continue // a link is decided when it is followed, and only an owner can have chosen an archive
@@ -111,7 +140,7 @@ func (d decision) withoutPolicies(effects []effect.Effect) Verdict {
 
 func (b Bucket) denies() bool { return b.Policy != nil && b.Policy.Denies() }
 
-// byPolicies decides about a sender whom policies can name.
+// byPolicies evaluates the policies, and asks the ACLs about what they leave open.
 func (d decision) byPolicies(effects []effect.Effect) Verdict {
 	v := Verdict{Outcome: ByPolicy}
 	for _, e := range effects {

@@ -19,6 +19,7 @@ type state struct {
 	bucket              Bucket
 	admitted, owner     bool // by the ACLs
 	locked, unavailable bool
+	ignoresAllows       bool
 	tagErr              error // instead of the value of any condition key
 }
 
@@ -41,6 +42,7 @@ func (s state) ACL(string) (bool, error) {
 }
 
 func (s state) Locked(effect.Target) (bool, error) { return s.locked, nil }
+func (s state) ObeysAllows() bool                  { return !s.ignoresAllows }
 func (s state) Steps() *atomic.Int64               { return nil }
 
 // document returns a policy with statements such as "Deny GetObject", which a condition may follow.
@@ -112,7 +114,15 @@ func TestDecide(t *testing.T) {
 		"unless it may not change the policy":     {root, unknown, state{bucket: bucket("Deny PutBucketPolicy"), owner: true}, Denied},
 		"an Allow needs an identity":              {&Identity{}, read, state{bucket: bucket("Allow *")}, NotAllowed},
 		"without one, any Deny closes":            {&Identity{}, read, state{bucket: bucket("Deny PutObject"), admitted: true}, Closed},
-		"except to an owner":                      {&Identity{}, read, state{bucket: bucket("Deny *"), owner: true}, ByACL},
+		"except to an owner":                      {&Identity{}, read, state{bucket: bucket("Deny PutObject"), owner: true}, ByACL},
+		"whom a Deny for everyone binds":          {&Identity{}, read, state{bucket: bucket("Deny *"), owner: true}, Denied},
+		"no policy binds container sync":          {SyncPeer(), post, state{bucket: bucket("Deny *")}, ByACL},
+		"an ignored Allow gives nothing":          {user, read, state{bucket: bucket("Allow *"), ignoresAllows: true}, NotAllowed},
+		"but still gives IAM users rights":        {iam(), read, state{bucket: bucket("Allow *"), ignoresAllows: true}, ByPolicy},
+		"a Deny is never ignored":                 {user, read, state{bucket: bucket("Deny GetObject"), owner: true, ignoresAllows: true}, Denied},
+		"it binds an owner exactly":               {user, read, state{bucket: bucket("Deny PutObject"), owner: true, ignoresAllows: true}, ByACL},
+		"and closes the bucket to others":         {user, read, state{bucket: bucket("Deny PutObject"), admitted: true, ignoresAllows: true}, Closed},
+		"also where it is incidental":             {user, expiring[1:], state{bucket: bucket("Deny DeleteObject"), admitted: true, ignoresAllows: true}, Denied},
 		"a segment has no name in a policy":       {user, segment, state{bucket: bucket("Deny GetObject"), admitted: true}, Closed},
 		"a public policy":                         {Anyone(), read, state{bucket: bucket("Allow *")}, ByPolicy},
 		"a restricted public policy":              {Anyone(), read, state{bucket: restricted}, NotAllowed},

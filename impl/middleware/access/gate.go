@@ -17,9 +17,9 @@ type Gate struct {
 	// Next serves the lookups of facts.
 	Next  web.Handler
 	Clock host.Clock
-	// AllUsers has policies evaluated for configured users and anonymous clients too. They are otherwise Unidentified.
-	AllUsers bool
-	Settings Settings
+	// ObeysAllows is the result of [Facts.ObeysAllows]. A Deny binds without it.
+	ObeysAllows bool
+	Settings    Settings
 }
 
 // Check is a [web.Gate] for the Swift API.
@@ -47,9 +47,13 @@ func (g *Gate) CheckEffects(ctx context.Context, req *web.Request, a Attempt, au
 	facts := &lookUp{Gate: g, ctx: ctx, req: req, signature: a.Signature, refused: denial != nil}
 	v := facts.decide(a)
 	if v.Allowed() && req.CopyOf != nil {
+		dropCopiedPrivacy(req.Header, req.CopyOf, a.Effects[0].On)
 		if err := facts.dropCopiedGrants(a.Effects[0].On); err != nil {
 			v = Verdict{Outcome: Undecided, Err: err}
 		}
+	}
+	if v.Outcome == ByACL {
+		facts.guardPrivateObjects(a.Effects[0].On, authorize)
 	}
 	req.Meta.Explain(v.Explain())
 	if denial != nil {
@@ -66,7 +70,7 @@ func (g *Gate) CheckEffects(ctx context.Context, req *web.Request, a Attempt, au
 func (l *lookUp) dropCopiedGrants(on effect.Target) error {
 	const grants, legacyGrants = "X-Object-Sysmeta-S3api-Acl", "X-Object-Sysmeta-Swift3-Acl"
 	h := l.req.Header
-	if l.who.Class == Unidentified || h[grants] == nil && h[legacyGrants] == nil {
+	if h[grants] == nil && h[legacyGrants] == nil {
 		return nil
 	}
 	switch v := Decide(l.who, []effect.Effect{effect.ForAction("PutObjectAcl", on, effect.Incidental)}, l); {

@@ -15,12 +15,13 @@ type Class uint8
 
 // The classes of senders.
 const (
-	// Unidentified is a sender for whom a policy cannot be evaluated, such as the holder of a TempURL. A bucket
-	// policy allows it nothing, and one with any Deny closes the bucket to it, unless it owns the account.
+	// Unidentified is a sender whom a policy cannot name, such as the holder of a TempURL. A bucket policy allows it nothing,
+	// and one with any Deny closes the bucket to it. If it owns the account, only a Deny for everyone binds it.
 	Unidentified Class = iota
 	Anonymous
 	Configured // a user of tempauth or Keystone
 	IAM        // an IAM user or a session
+	Peer       // the container sync of another cluster in the realm, which copies as a daemon does, whatever policies say
 )
 
 // Identity is the sender of a request. The filter that authenticates the request creates it, and no one changes it.
@@ -52,6 +53,9 @@ func (who *Identity) IdentityIn(context.Context, *web.Request, string) (*Identit
 
 // Anyone returns the sender of a request without credentials.
 func Anyone() *Identity { return &Identity{Class: Anonymous, Name: "A client without credentials"} }
+
+// SyncPeer returns the sender of a request that container sync has signed with the key of a realm.
+func SyncPeer() *Identity { return &Identity{Class: Peer, Name: "Container sync"} }
 
 // ConfiguredUser returns a user of tempauth or Keystone, given its canonical name and its account in Swift.
 func ConfiguredUser(name, account string, aliases []string, displayName string) *Identity {

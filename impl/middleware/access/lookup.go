@@ -42,7 +42,7 @@ var _ Facts = (*lookUp)(nil)
 
 func (l *lookUp) decide(a Attempt) Verdict {
 	l.who = &Identity{}
-	if own, ok := a.Sender.(*Identity); a.Sender != nil && (l.AllUsers || ok && own.Class == IAM) {
+	if a.Sender != nil {
 		var err error
 		if l.who, err = a.Sender.IdentityIn(l.ctx, l.req, a.Effects[0].On.Account); err != nil {
 			return Verdict{Outcome: Undecided, Err: err}
@@ -56,12 +56,12 @@ func (l *lookUp) decide(a Attempt) Verdict {
 
 // decidePartOfManifest decides about reading a part for a manifest that the client may read.
 func (l *lookUp) decidePartOfManifest(e effect.Effect) Verdict {
-	if l.who.Class != Unidentified {
-		if l.req.Meta.Permit.Covers(e.On, false) {
-			return Verdict{Outcome: ByPolicy} // the parts of an object are its data
-		} else if bucket, err := l.Bucket(e.On); err == nil && !bucket.Versioned && !bucket.Archived {
-			e.On = e.On.Current() // the manifest of another key names it, but there are no other versions
-		}
+	mayPass := l.countsAllows() || !l.refused
+	if mayPass && l.req.Meta.Permit.Covers(e.On, false) {
+		return Verdict{Outcome: ByPolicy} // the parts of an object are its data
+	}
+	if bucket, err := l.Bucket(e.On); err == nil && !bucket.Versioned && !bucket.Archived {
+		e.On = e.On.Current() // the manifest of another key names it, but there are no other versions
 	}
 	return Decide(l.who, []effect.Effect{e}, l)
 }
@@ -77,6 +77,11 @@ func (l *lookUp) ACL(string) (owner bool, refusal error) {
 	return l.req.Owner, nil
 }
 
+// ObeysAllows implements [Facts].
+func (l *lookUp) ObeysAllows() bool { return l.Gate.ObeysAllows }
+
+func (l *lookUp) countsAllows() bool { return decision{l.who, l}.countsAllows() }
+
 // Steps implements [Facts]. A download can have so many segments that each needs its own bound.
 func (l *lookUp) Steps() *atomic.Int64 { return nil }
 
@@ -88,18 +93,26 @@ func (l *lookUp) Bucket(on effect.Target) (Bucket, error) {
 	}
 	name, _ := objectlock.BucketOf(on.Bucket)
 	have := info.Container(l.ctx, l.Next, l.req, on.Account, name)
-	if l.who.Class == IAM || l.who.Class != Unidentified && have.Sysmeta[PolicyKey] != "" {
-		have = info.ConfirmedContainer(l.ctx, l.Next, l.req, on.Account, name)
+	if l.who.Class == IAM || l.countsAllows() && have.Sysmeta[PolicyKey] != "" {
+		confirmed := info.ConfirmedContainer(l.ctx, l.Next, l.req, on.Account, name)
+		if confirmed.Status < http.StatusInternalServerError || !l.ownerReads() { // otherwise the policy of one replica binds
+			have = confirmed
+		}
 	}
 	if have.Status >= http.StatusInternalServerError && !l.ownerReads() {
 		return Bucket{}, errUnavailable
 	}
-	return l.Settings.Of(name, have, l.req.Meta.Log), nil
+	bucket := l.Settings.Of(name, have, l.req.Meta.Log)
+	if IsImporter(have, l.req.Meta.Import, l.who, l.req.Owner) {
+		bucket.Policy = nil
+	}
+	return bucket, nil
 }
 
 // ownerReads reports whether the request is a read by an owner who could also remove the policy.
 func (l *lookUp) ownerReads() bool {
-	return l.who.Class == Configured && l.req.Owner && !l.refused && !effect.Writes(l.req.Method)
+	isOwner := l.who.Class != IAM && l.req.Owner && !l.refused
+	return isOwner && !effect.Writes(l.req.Method)
 }
 
 // Conditions implements [Facts].

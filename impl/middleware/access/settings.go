@@ -2,10 +2,12 @@ package access
 
 import (
 	"bytes"
+	"cmp"
 	"compress/flate"
 	"encoding/base64"
 	"io"
 	"log/slog"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -20,6 +22,8 @@ import (
 const (
 	PolicyKey       = "s3api-policy"
 	PublicAccessKey = "s3api-public-access-block"
+	// ImporterKey has the [Identity.ImporterID] of the user whose import has created a bucket (format version 15).
+	ImporterKey = "import-user"
 	// LocksKey marks an account that has had a bucket with Object Lock.
 	LocksKey = "s3api-locks"
 )
@@ -56,10 +60,11 @@ type Settings struct {
 }
 
 // Of returns the settings in the info of a bucket. A policy that cannot be parsed denies everything, since it is unknown what it was meant to deny.
+// While an import has closed the bucket, its policy allows nothing, because that would reveal half a bucket.
 func (s *Settings) Of(name string, have *info.ContainerInfo, log *slog.Logger) Bucket {
 	b := Bucket{Versioned: have.VersionsContainer() != "" || have.Sysmeta["versions-enabled"] != "", Archived: have.HasArchive()}
 	stored := chunks.JoinSysmeta(have.Sysmeta, PolicyKey)
-	if stored == "" || have.Sysmeta[imports.ClosedKey] != "" { // it could reveal half a bucket, or deny the import its end
+	if stored == "" {
 		return b
 	}
 	b.RestrictsPublic = slices.Contains(strings.Fields(have.Sysmeta[PublicAccessKey]), RestrictPublicBuckets)
@@ -79,5 +84,25 @@ func (s *Settings) Of(name string, have *info.ContainerInfo, log *slog.Logger) B
 		log.Error("cannot parse the bucket policy; denying all requests", "bucket", name, "err", err)
 		b.Policy = policy.DenyAll()
 	}
+	if have.Sysmeta[imports.ClosedKey] != "" {
+		b.Policy = b.Policy.OnlyDenies()
+	}
 	return b
+}
+
+// IsImporter reports whether a request that names a source belongs to the import that has closed a bucket. The bucket's policy does not
+// bind it, or it could deny the import its end. Others who name the source stay bound, unless they could remove the policy.
+func IsImporter(bucket *info.ContainerInfo, source string, who *Identity, owner bool) bool {
+	switch {
+	case source == "" || source != bucket.Sysmeta[imports.ClosedKey]:
+		return false
+	case who.Root, who.Class == Configured && owner:
+		return true
+	}
+	return who.ImporterID() != "" && who.ImporterID() == bucket.Sysmeta[ImporterKey]
+}
+
+// ImporterID returns the name under which a bucket remembers who has begun its import. The sessions of a user or role share it.
+func (who *Identity) ImporterID() string {
+	return url.QueryEscape(cmp.Or(who.Principal.ID, who.Principal.Key))
 }

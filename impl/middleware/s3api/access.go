@@ -101,6 +101,8 @@ func (a *authorizer) authorizeExisting(op operation) (err error) {
 	c.trusted = c.trusted || a.byPolicy || c.isIAM()
 	if a.byPolicy && c.readsKey() {
 		a.checkRead = a.deferReadGrant(c.object())
+	} else if c.readsKey() {
+		a.guardPrivateObjects(c.object())
 	}
 	if c.header.Get(copySource) != "" && c.client.Method == http.MethodPut && op.action == "PutObject" {
 		if err := a.authorizeCopySource(); err != nil {
@@ -139,6 +141,8 @@ func (a *authorizer) authorizeNew(op operation) error {
 		c.trusted = v.Allowed() || a.listsSome
 	case c.s3ACL:
 		return cmp.Or(a.enforceGrants(op), a.probeWrite(""))
+	case c.swiftOwner:
+		return nil
 	default: // the response reveals the settings of an existing bucket, which its policy may hide
 		a.newBucket = false
 		v = access.Decide(&access.Identity{}, a.effects, &facts{a, func(string) error { return nil }})
@@ -211,7 +215,9 @@ func (a *authorizer) authorizeCopySource() error {
 	v := a.decideAction("GetObject", o, a.checkSourceACL)
 	if !v.Allowed() {
 		return c.refusal(v)
-	} else if v.Outcome == access.ByACL {
+	}
+	if v.Outcome == access.ByACL {
+		a.guardPrivateObjects(o)
 		return nil
 	}
 	a.sourceAllowed, a.checkRead = true, a.deferReadGrant(o)

@@ -386,6 +386,11 @@ func TestPolicyInSwiftAPI(t *testing.T) {
 	}
 	w.putPolicy(rule("Deny", "GetObject"))
 	try("guest", true)
+	if got := w.native("tester", "GET", "/v1/a/bucket/o"); got != 403 {
+		t.Errorf("the owner reads: %d", got)
+	}
+	w.putPolicy(rule("Deny", "DeleteObject"))
+	try("guest", true)
 	try("tester", false)
 	if got := signed(); got != 403 {
 		t.Errorf("TempURL: %d", got)

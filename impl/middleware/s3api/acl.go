@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/grants"
 	"apus/impl/middleware/s3api/s3err"
@@ -12,7 +13,8 @@ import (
 )
 
 // If s3_acl is off, Swift's own ACLs decide, and S3 ACLs are translated where an equivalent
-// exists. Only containers have Swift ACLs, one for readers and one for writers.
+// exists. Only containers have Swift ACLs, one for readers and one for writers. An object has the
+// ACL of its bucket, unless it is private (private_objects.go).
 
 // maxACL limits the size of an ACL document.
 const maxACL = 200 << 10
@@ -23,10 +25,12 @@ const (
 	privateACL  = "."
 )
 
-// applyCannedACL translates x-amz-acl for a request that creates or changes a resource.
-// Objects have the ACL of their bucket, so for an object the value is only validated.
+// applyCannedACL translates x-amz-acl for a request that creates a bucket, an object or a multipart upload.
 func (s *aclStore) applyCannedACL(r *web.Request) error {
 	canned := s.call.header.Get("X-Amz-Acl")
+	if isPrivateACL(canned) && swiftPath(r).IsObject() {
+		r.Header.Set(access.PrivateHeader, s.call.identity().PrivateMark())
+	}
 	if canned == "" || s.call.s3ACL {
 		return nil
 	}
@@ -56,6 +60,7 @@ func translateACL(canned string) (read, write string, err error) {
 type aclHandler struct {
 	call     *call
 	acls     *aclStore
+	auth     *authorizer
 	versions *versioningHandler
 }
 
@@ -78,7 +83,7 @@ func (h *aclHandler) getACL() (*web.Response, error) {
 		return nil, err
 	}
 	resp.Discard()
-	if c.key != "" { // an object has its bucket's ACL
+	if c.key != "" && !access.IsPrivate(resp.Header) { // it has its bucket's ACL
 		have, err := c.container(c.bucket)
 		if err != nil {
 			return nil, err
@@ -94,7 +99,16 @@ func (h *aclHandler) getACL() (*web.Response, error) {
 			list.Grants = append(list.Grants, grants.Grant{Permission: p.permission, Grantee: grants.AllUsers})
 		}
 	}
-	return xmlResponse(list.Document())
+	return aclResponse(list, resp.Header)
+}
+
+// aclResponse returns the ACL of a bucket or an object that has the header h.
+func aclResponse(list *grants.List, h http.Header) (*web.Response, error) {
+	resp, err := xmlResponse(list.Document())
+	if err == nil && access.IsPrivate(h) {
+		resp.Header.Set(objectACLHeader, "private")
+	}
+	return resp, err
 }
 
 // putACL serves PutBucketAcl and PutObjectAcl.
@@ -127,7 +141,7 @@ func (h *aclHandler) putACL() (*web.Response, error) {
 		return nil, err
 	}
 	if c.key != "" {
-		return h.confirmObjectACL(canned, read == publicRead)
+		return h.putCannedObjectACL(canned)
 	}
 	r := c.request(http.MethodPost, c.bucket, "")
 	setReaders(r.Header, read, flagEnabled(switches, ignoreACLs))
@@ -142,24 +156,40 @@ func (h *aclHandler) putACL() (*web.Response, error) {
 	return web.Empty(http.StatusOK), nil
 }
 
-// confirmObjectACL serves PutObjectAcl without s3_acl. It accepts only the ACL that the object
-// already has from its bucket.
-func (h *aclHandler) confirmObjectACL(canned string, public bool) (*web.Response, error) {
+// putCannedObjectACL serves PutObjectAcl without s3_acl. An object can be private, or as public as its bucket.
+func (h *aclHandler) putCannedObjectACL(canned string) (*web.Response, error) {
 	c, version := h.call, url.Values{}
 	if err := h.versions.addVersionID(version); err != nil {
 		return nil, err
 	}
-	if _, err := c.headVersion(c.key, withoutSegments(version)); err != nil {
-		return nil, err
-	}
-	have, err := c.container(c.bucket)
+	err := h.changeObjectACL(version, func(object http.Header) (http.Header, error) {
+		if !isPrivateACL(canned) {
+			if err := h.checkPublicObjectACL(canned, object); err != nil {
+				return nil, err
+			}
+		}
+		change := http.Header{}
+		c.changePrivacy(change, object, isPrivateACL(canned))
+		return change, nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	if public != acl.IsPublic(effectiveACL(have, have.ReadACL)) || canned == "public-read-write" {
-		return nil, s3err.NotImplemented.WithMessage("Objects have the ACL of their bucket, so this object cannot be %s.", canned)
-	}
 	return web.Empty(http.StatusOK), nil
+}
+
+// checkPublicObjectACL returns an error unless an object can get a public canned ACL from the client.
+func (h *aclHandler) checkPublicObjectACL(canned string, object http.Header) error {
+	have, err := h.call.container(h.call.bucket)
+	switch {
+	case err != nil:
+		return err
+	case canned != "public-read" || !acl.IsPublic(effectiveACL(have, have.ReadACL)):
+		return s3err.NotImplemented.WithMessage("An object can be private or have the read ACL of its bucket, so this object cannot be %s. Use a bucket policy.", canned)
+	case access.IsPrivate(object) && !h.auth.mayPublish(object):
+		return s3err.AccessDenied.WithReason("grants")
+	}
+	return nil
 }
 
 // cannedACLOf returns the canned ACL that is equivalent to an ACL document. If there is none
@@ -200,11 +230,15 @@ func (h *aclHandler) getGrants() (*web.Response, error) {
 	if err := h.versions.addVersionID(query); err != nil {
 		return nil, err
 	}
-	list, err := h.acls.grantsOf(h.call.bucket, h.call.key, query)
+	header, err := h.acls.headForGrants(h.call.bucket, h.call.key, query)
 	if err != nil {
 		return nil, err
 	}
-	return xmlResponse(list.Document())
+	list, err := h.acls.grantsIn(h.call.bucket, h.call.key, header)
+	if err != nil {
+		return nil, err
+	}
+	return aclResponse(list, header)
 }
 
 // putGrants replaces an ACL. The owner cannot change.
@@ -236,7 +270,11 @@ func (h *aclHandler) putGrants() (*web.Response, error) {
 		return nil, err
 	}
 	if c.key != "" {
-		err = h.replaceObjectGrants(version, list)
+		err = h.changeObjectACL(version, func(object http.Header) (http.Header, error) {
+			change := http.Header{objectGrants: {list.Encode()}}
+			c.changePrivacy(change, object, !list.HasOtherGrantees() || isPrivateACL(c.header.Get("X-Amz-Acl")))
+			return change, nil
+		})
 	} else {
 		r := c.request(http.MethodPost, c.bucket, "")
 		r.Header.Set(containerGrants, list.Encode())

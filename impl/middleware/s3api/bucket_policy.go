@@ -9,6 +9,7 @@ import (
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift/acl"
+	"apus/impl/swift/imports"
 	"apus/impl/web"
 )
 
@@ -58,12 +59,8 @@ func (h *policyHandler) putBucketPolicy() (*web.Response, error) {
 		return nil, err
 	}
 	if rules.Public() {
-		switches, err := h.config.publicAccessBlock(c.bucket)
-		if err != nil {
+		if err := h.checkPublicPolicyAllowed(); err != nil {
 			return nil, err
-		}
-		if flagEnabled(switches, blockPolicy) {
-			return nil, s3err.AccessDenied.WithReason("public_access_block")
 		}
 	}
 	var ids []string
@@ -73,6 +70,21 @@ func (h *policyHandler) putBucketPolicy() (*web.Response, error) {
 		}
 	}
 	return h.config.writeSetting(policySysmeta, access.PackPolicy(text, ids...), http.StatusNoContent)
+}
+
+// checkPublicPolicyAllowed returns an error if the public access block forbids a public policy. An import may bring one,
+// which its source has had from before the block.
+func (h *policyHandler) checkPublicPolicyAllowed() error {
+	c := h.call
+	switches, err := h.config.publicAccessBlock(c.bucket)
+	if err != nil || !flagEnabled(switches, blockPolicy) {
+		return err
+	}
+	have, err := c.container(c.bucket)
+	if err != nil || c.imports() && have.Sysmeta[imports.ClosedKey] != "" {
+		return err
+	}
+	return s3err.AccessDenied.WithReason("public_access_block")
 }
 
 func (h *policyHandler) deleteBucketPolicy() (*web.Response, error) {

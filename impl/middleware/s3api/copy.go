@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/config"
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/copy"
 	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/middleware/s3api/payload"
@@ -182,6 +183,9 @@ func (cp *copier) writeCopy(r *web.Request, o *sourceObject, algorithm string) (
 	clearUploadSysmeta(r.Header)
 	r.Header.Set(swift.BackendRequireEtag, "true")
 	o.header.Del(storageClassSysmeta) // a copy has only the class that it requests
+	if !cp.call.copyKeepsACL() {
+		o.header.Del(access.PrivateHeader)
+	}
 	put := copy.Put(r, o.resp)
 	put.Header.Del(listingOverride) // listings show the MD5 of the copy
 	data := payload.Unverified(put.Body, put.ContentLength)

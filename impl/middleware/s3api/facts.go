@@ -8,6 +8,7 @@ import (
 	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift/effect"
+	"apus/impl/swift/imports"
 )
 
 // decide decides about effects of the operation. acl returns the error with which the ACLs refuse them.
@@ -58,7 +59,11 @@ func (a *authorizer) settingsOf(bucket string) (access.Bucket, error) {
 	c := a.call
 	switch have, err := c.container(bucket); {
 	case err == nil:
-		return c.gate.Settings.Of(bucket, have, c.client.Meta.Log), nil
+		settings := c.gate.Settings.Of(bucket, have, c.client.Meta.Log)
+		if access.IsImporter(have, c.header.Get(imports.SourceHeader), c.identity(), c.swiftOwner) {
+			settings.Policy = nil
+		}
+		return settings, nil
 	case hasErrorCode(err, s3err.NoSuchBucket), c.ownerReads(): // the owner could remove the policy anyway
 		return access.Bucket{}, nil
 	}
@@ -83,6 +88,9 @@ func (f *facts) ACL(unallowed string) (owner bool, refusal error) {
 func (f *facts) Conditions(e effect.Effect, action string) func(key string) ([]string, error) {
 	return (&conditionContext{call: f.call, auth: f.authorizer, effect: e, action: action}).value
 }
+
+// ObeysAllows implements [access.Facts].
+func (f *facts) ObeysAllows() bool { return true }
 
 // Locked implements [access.Facts]. The operations respect Object Lock.
 func (f *facts) Locked(effect.Target) (bool, error) { return false, nil }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/s3api/grants"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -48,6 +49,15 @@ type aclStore struct {
 }
 
 func (s *aclStore) grantsOf(bucket, key string, query url.Values) (*grants.List, error) {
+	h, err := s.headForGrants(bucket, key, query)
+	if err != nil {
+		return nil, err
+	}
+	return s.grantsIn(bucket, key, h)
+}
+
+// headForGrants returns the header of a bucket or an object.
+func (s *aclStore) headForGrants(bucket, key string, query url.Values) (http.Header, error) {
 	c, target := s.call, resourceRef{bucket, key, query.Get("version-id")}
 	if err := c.checkVersionID(target); err != nil {
 		return nil, err
@@ -64,7 +74,12 @@ func (s *aclStore) grantsOf(bucket, key string, query url.Values) (*grants.List,
 		return nil, err
 	}
 	resp.Discard()
-	h := resp.Header
+	return resp.Header, nil
+}
+
+// grantsIn returns the grants of a bucket or an object with the header h.
+func (s *aclStore) grantsIn(bucket, key string, h http.Header) (*grants.List, error) {
+	c := s.call
 	if key == "" {
 		return c.requester().storedGrants(h.Get(containerGrants), h.Get(oldGrants))
 	}
@@ -176,6 +191,9 @@ func (s *aclStore) setUploadGrants(r *web.Request) error {
 func copyUploadGrants(h, upload http.Header) {
 	if v := upload.Get(uploadGrants); v != "" {
 		h.Set(objectGrants, v)
+	}
+	if v := upload.Get(access.PrivateHeader); v != "" {
+		h.Set(access.PrivateHeader, v)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"apus/impl/client/info"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/web"
@@ -217,15 +219,17 @@ func TestPrivateObjectInPublicBucket(t *testing.T) {
 	w.Set("bucket", "X-Container-Read", "test:guest")
 	writes(200, "private")
 	w.ok("PUT", "/bucket?acl", "", "X-Amz-Acl", "public-read")
-	for _, canned := range []string{"private", "bucket-owner-read", "bucket-owner-full-control", "authenticated-read"} {
-		writes(400, canned)
+	isPrivate := func() bool { return w.ok("GET", "/bucket/n?acl", "").Header.Get(objectACLHeader) == "private" }
+	for canned, private := range map[string]bool{"private": true, "bucket-owner-read": true, "bucket-owner-full-control": true, "public-read": false} {
+		writes(200, canned)
+		require.Equal(t, private, isPrivate(), canned)
 	}
-	writes(200, "public-read")
+	writes(501, "authenticated-read")
 	w.ok("PUT", "/bucket/n", "x")
+	require.False(t, isPrivate())
 	w.putPolicy(rule("Allow", "PutObject"))
-	w.wantStatus(400, "", "POST", "/bucket", formBody("key", "n", "acl", "private"), "Content-Type", formType)
-	w.ok("PUT", "/bucket?acl", "", "X-Amz-Acl", "private")
-	writes(200, "private")
+	w.wantStatus(204, "", "POST", "/bucket", formBody("key", "n", "acl", "private"), "Content-Type", formType)
+	require.True(t, isPrivate())
 }
 
 const formType = "multipart/form-data; boundary=x"

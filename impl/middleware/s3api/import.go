@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/config"
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
 	"apus/impl/swift/imports"
@@ -143,6 +144,7 @@ func (c *call) closeForImport(r *web.Request) error {
 		return s3err.InvalidRequest.WithMessage("An import needs the versioned_writes filter in the proxy's pipeline, which keeps the bucket closed.")
 	}
 	r.Header.Set(imports.ClosedSysmeta, c.header.Get(imports.SourceHeader))
+	r.Header.Set("X-Container-Sysmeta-"+access.ImporterKey, c.identity().ImporterID())
 	return nil
 }
 

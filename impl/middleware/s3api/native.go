@@ -6,6 +6,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
+	"apus/impl/middleware/access"
 	"apus/impl/queue/registry"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -65,10 +66,14 @@ func (f *filter) gateUnlessPassed(ctx context.Context, req *web.Request) *web.Re
 // which a copy brings tags. Only the PUT that the copy filter sends shows them, and the hook runs when
 // that PUT has been authorized.
 func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Response {
-	if !req.PassedGate() { // as with container sync, which no bucket policy binds
-		asOwner := *req
+	if !req.PassedGate() {
+		var sender access.Sender
+		if req.Verbatim {
+			sender = access.SyncPeer()
+		}
+		asOwner := *req // Veto follows for others
 		asOwner.Owner = true
-		if denial := f.gateUnlessPassed(ctx, &asOwner); denial != nil {
+		if denial := f.gate.Check(ctx, &asOwner, sender, web.Allow); denial != nil {
 			return denial
 		}
 	}

@@ -2,6 +2,7 @@ package s3api
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"net/url"
 
@@ -9,7 +10,6 @@ import (
 	"apus/impl/client/metaupdate"
 	"apus/impl/middleware/copy"
 	"apus/impl/middleware/events"
-	"apus/impl/middleware/s3api/grants"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/web"
@@ -18,15 +18,12 @@ import (
 // An object's grants are sysmeta, which changes only when the object is written. PutObjectAcl
 // therefore stores the object again, under a timestamp that loses to concurrent writes.
 
-// replaceObjectGrants replaces the ACL of an object or version with list.
-func (h *aclHandler) replaceObjectGrants(version url.Values, list *grants.List) error {
+// changeObjectACL changes the sysmeta of an object or version. derive returns the change for an object's header, which may be empty.
+func (h *aclHandler) changeObjectACL(version url.Values, derive func(object http.Header) (http.Header, error)) error {
 	c := h.call
 	bucket, err := c.container(c.bucket)
 	if err != nil {
 		return err
-	}
-	if bucket.Sysmeta[lockKey] != "" {
-		return s3err.NotImplemented.WithMessage("The ACL of an object cannot be changed in a bucket with object lock.")
 	}
 	head, err := c.headNewest(c.key, withoutSegments(version), true)
 	if err != nil {
@@ -35,13 +32,20 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, list *grants.List) 
 	if err := c.checkAuthorized(c.object(), head.Header); err != nil {
 		return err
 	}
+	change, err := derive(head.Header)
+	if err != nil || len(change) == 0 {
+		return err
+	}
+	if bucket.Sysmeta[lockKey] != "" {
+		return s3err.NotImplemented.WithMessage("The ACL of an object cannot be changed in a bucket with object lock.")
+	}
 	if c.followedSymlink(head.Header) {
 		return s3err.NotImplemented.WithMessage("The object is a symlink, which has the ACL of its target. Change that ACL instead.")
 	}
 	if c.supportsVersioning() {
-		err = h.rewrite(head.Header, list)
+		err = h.rewrite(head.Header, change)
 	} else {
-		err = h.copyOntoItself(list)
+		err = h.copyOntoItself(change)
 	}
 	if !hasErrorCode(err, s3err.NoSuchKey) && !hasErrorCode(err, s3err.NoSuchBucket) {
 		return err
@@ -55,20 +59,20 @@ func (h *aclHandler) replaceObjectGrants(version url.Values, list *grants.List) 
 }
 
 // rewrite has the versioning filter store the version with the given header again.
-func (h *aclHandler) rewrite(header http.Header, list *grants.List) error {
+func (h *aclHandler) rewrite(header, change http.Header) error {
 	c := h.call
 	r := c.request(web.MethodRewrite, c.bucket, c.key)
 	if id := header.Get(versioning.StoredHeader); id != "" {
 		r.SetQuery(url.Values{"version-id": {id}})
 	}
 	r.Header.Set(versioning.RewriteHeader, metaupdate.DataTimestamp(header).Internal())
-	r.Header.Set(objectGrants, list.Encode())
+	maps.Copy(r.Header, change)
 	return c.doDiscard(r)
 }
 
 // copyOntoItself is rewrite for a pipeline without object versioning. A multipart object keeps its parts. The copy
 // filter cannot read the source, because it would give the new grants to an object that has overwritten it.
-func (h *aclHandler) copyOntoItself(list *grants.List) error {
+func (h *aclHandler) copyOntoItself(change http.Header) error {
 	c := h.call
 	get := c.request(http.MethodGet, c.bucket, c.key)
 	get.SetQuery(url.Values{"multipart-manifest": {"get"}, "format": {"raw"}})
@@ -84,7 +88,7 @@ func (h *aclHandler) copyOntoItself(list *grants.List) error {
 	r := c.request(http.MethodPut, c.bucket, c.key)
 	nameEvent(r, events.None)
 	r.SetQuery(url.Values{"multipart-manifest": {"get"}})
-	r.Header.Set(objectGrants, list.Encode())
+	maps.Copy(r.Header, change)
 	r.Header.Set("X-Timestamp", versioning.RewriteTimestamp(metaupdate.DataTimestamp(src.Header), c.clock.Now()).Internal())
 	if etag := cmp.Or(src.Header.Get(etagSysmeta), src.Header.Get(oldEtagSysmeta)); etag != "" {
 		r.Header.Set(listingOverride, "; s3_etag="+etag)

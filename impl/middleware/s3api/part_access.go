@@ -94,10 +94,8 @@ func (f *filter) reviewAccess(ctx context.Context, req *web.Request, authorize w
 	if denial := authorize(ctx, req); denial != nil {
 		return denial
 	}
-	// The slo filter reads segments only for a manifest that the client was allowed to read.
-	viaManifest := req.Source == sloSource && req.Method == http.MethodGet
-	if use == direct && isPart(path) && isRead(req.Method) && !viaManifest {
-		return f.requireCurrent(ctx, req, bucket, path)
+	if use == direct && isPart(path) && isRead(req.Method) {
+		return f.reviewPartRead(ctx, req, bucket, path)
 	}
 	// The write ACL of a bucket does not include destroying versions.
 	if use == direct && isPart(path) && !isRead(req.Method) && keepsVersions(have) {
@@ -122,9 +120,13 @@ func aclForParts(bucket *info.ContainerInfo, method string, path swift.Path, use
 	return bucket.ReadACL
 }
 
-// requireCurrent denies a read of a part unless it belongs to the current version of its object.
-// The read ACL of a bucket covers neither older versions nor incomplete uploads.
-func (f *filter) requireCurrent(ctx context.Context, req *web.Request, bucket string, part swift.Path) *web.Response {
+// reviewPartRead denies a read of a part that the bucket's read ACL does not cover: those of private objects, older versions and
+// incomplete uploads. The last two may be read for a manifest, which the client was allowed to read.
+func (f *filter) reviewPartRead(ctx context.Context, req *web.Request, bucket string, part swift.Path) *web.Response {
+	viaManifest := req.Source == sloSource && req.Method == http.MethodGet
+	if viaManifest && req.Meta.Permit.Covers(req.Target(), false) { // the manifest is that of the part's key
+		return nil
+	}
 	key, id := objectlock.SplitPartName(part.Object)
 	r := req.PreAuthorized(http.MethodHead, "", source)
 	r.SetSwift("v1", swift.Path{Account: part.Account, Container: bucket, Object: key})
@@ -132,10 +134,11 @@ func (f *filter) requireCurrent(ctx context.Context, req *web.Request, bucket st
 	info.RequireMajority(r)
 	resp := f.next.Serve(ctx, r)
 	resp.Discard()
+	current := resp.OK() && resp.Header.Get(uploadIDSysmeta) == id
 	switch {
 	case resp.Status >= http.StatusInternalServerError:
 		return web.NewResponse(http.StatusServiceUnavailable)
-	case !resp.OK() || resp.Header.Get(uploadIDSysmeta) != id:
+	case current && access.IsPrivate(resp.Header), !current && !viaManifest:
 		return web.NewResponse(http.StatusForbidden)
 	}
 	return nil

@@ -226,26 +226,7 @@ func (s *aclStore) checkACLHeaders(createsBucket bool) error {
 	case createsBucket:
 		return nil
 	}
-	if err := s.checkGrantsAllowed(list, canned); err != nil {
-		return err
-	}
-	return s.checkObjectACL(list, canned)
-}
-
-// checkObjectACL rejects a private ACL for a new object in a public bucket unless s3_acl is
-// on. Swift has no object ACLs, so the object would be public.
-func (s *aclStore) checkObjectACL(list *grants.List, canned string) error {
-	c := s.call
-	creates := c.key != "" && !c.query.Has("uploadId") && (c.client.Method == http.MethodPut || c.client.Method == http.MethodPost)
-	if c.s3ACL || !creates || c.query.Has("acl") || slices.ContainsFunc(list.Grants, func(g grants.Grant) bool { return g.Grantee == grants.AllUsers }) {
-		return nil
-	}
-	have, err := c.container(c.bucket)
-	if err != nil || !acl.IsPublic(effectiveACL(have, have.ReadACL)) {
-		return err
-	}
-	return s3err.AccessControlListNotSupported.WithMessage("The bucket is public and objects have the ACL of their bucket, so this object "+
-		"cannot be %s. Send x-amz-acl: public-read or no ACL, or use a private bucket.", canned)
+	return s.checkGrantsAllowed(list, canned)
 }
 
 // effectiveGrants returns list without the grants that the bucket's ownership or public access block disables.

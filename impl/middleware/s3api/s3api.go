@@ -86,7 +86,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	return func(next web.Handler) web.Handler {
 		one := f
 		one.next, one.authenticators = &listingRewriter{next}, authenticatorsOf(next, env.After)
-		one.gate = &access.Gate{Next: one.next, Clock: one.clock, AllUsers: s.policiesInSwift}
+		one.gate = &access.Gate{Next: one.next, Clock: one.clock, ObeysAllows: s.policiesInSwift}
 		env.Info.Provide(events.LocalS3(func(base *web.Request, account string) http.RoundTripper { return localReader{&one, base, account} }))
 		if env.WrapServer != nil {
 			env.WrapServer(one.claim)

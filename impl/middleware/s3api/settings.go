@@ -27,7 +27,7 @@ type settings struct {
 	allowMultipart    bool
 	immutableParts    bool // each UploadPart request writes a new object
 	s3ACL             bool // S3 grants are stored and enforced
-	policiesInSwift   bool // bucket policies are evaluated for all users of the Swift API
+	policiesInSwift   bool // an Allow in a bucket policy counts for all users of the Swift API
 	allowNoOwner      bool
 	checkOwner        bool
 	logSubrequests    bool // each sub-request gets a line in the access log

@@ -83,6 +83,9 @@ func (h *multipartHandler) createMultipartUpload() (*web.Response, error) {
 	if r.Header.Get(retentionMeta) != "" && c.header.Get(lockModeHeader) == "" {
 		r.Header.Set(defaultRetentionSysmeta, "yes")
 	}
+	if err := h.acls.applyCannedACL(r); err != nil {
+		return nil, err
+	}
 	if err := h.acls.setUploadGrants(r); err != nil {
 		return nil, err
 	}

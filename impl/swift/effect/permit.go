@@ -22,6 +22,8 @@ type permission struct {
 	reads, changes bool
 	// expected describes the objects for which the key has been authorized; see [Permit.Expect].
 	expected func(http.Header) bool
+	// opens reports whether the client may see an object of the key; see [Permit.Guard].
+	opens func(http.Header) bool
 }
 
 func (p *permission) allows(changes bool) bool {
@@ -80,6 +82,25 @@ func (p *Permit) Accepts(on Target, object http.Header) bool {
 	defer p.mu.Unlock()
 	have := p.findLocked(on.Current())
 	return have == nil || have.expected == nil || have.changes || have.expected(object)
+}
+
+// Guard records that the right to read a key does not extend to every object that the key may have. opens reports whether it
+// extends to the object with a header. The decision thus rests on the very response that the client would get.
+func (p *Permit) Guard(on Target, opens func(http.Header) bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ensureLocked(on).opens = opens
+}
+
+// Opens reports whether the guard of a key, if it has one, lets the client see an object.
+func (p *Permit) Opens(on Target, object http.Header) bool {
+	var opens func(http.Header) bool
+	p.mu.Lock()
+	if have := p.findLocked(on.Current()); have != nil {
+		opens = have.opens
+	}
+	p.mu.Unlock() // opens may authorize again
+	return opens == nil || opens(object)
 }
 
 func (p *Permit) findLocked(key Target) *permission {

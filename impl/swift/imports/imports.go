@@ -1,7 +1,7 @@
 // Package imports defines the extensions of the S3 API with which "apus import" fills a bucket.
 //
 // CreateBucket with [SourceHeader] creates a bucket that is closed: it refuses every write of an object or a setting that lacks the
-// header with the same value, and its policy and lifecycle rules do not apply. Once the bucket is open, it refuses the writes that
+// header with the same value, its policy only denies, and its lifecycle rules do not apply. Once the bucket is open, it refuses the writes that
 // have the header. Only a strong policy has such buckets.
 //
 //	GET    /bucket?apus-import        returns a [State]

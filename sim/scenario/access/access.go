@@ -13,6 +13,7 @@
 //   - access/not-refused: A plain request succeeded without an action that it needs, or wrote to a closed bucket. A request is
 //     plain if it has no arbitrary headers or parameters, and what it names exists and is no link.
 //   - access/not-served: A plain request failed although the client has every action that it needs, and writes to no closed bucket.
+//   - access/not-revoked: A Swift token worked after the key for which it was issued had been replaced.
 //   - access/changed-later: A daemon changed something for which no expiry was scheduled.
 //   - access/administration: A request of the observer or of an administrator failed, which ends the case.
 //
@@ -52,8 +53,10 @@ type run struct {
 	http       *http.Client
 	observer   *observer
 	report     *engine.Report
-	causes     []string // of the violations so far
-	history    []byte   // of the failed cases
+	// configuredKeys has the present keys of tempauth's users.
+	configuredKeys map[string]string
+	causes         []string // of the violations so far
+	history        []byte   // of the failed cases
 }
 
 // Run runs the scenario.
@@ -67,7 +70,7 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		first, last = n, n
 	}
 	r := &run{world: w, deployment: drawDeployment(w), report: &engine.Report{}}
-	r.observer = &observer{run: r}
+	r.observer, r.configuredKeys = &observer{run: r}, map[string]string{"tester": "testing", "tester3": "testing3"}
 	cfg := r.deployment.config()
 	cfg.Nets = func(_ string, n host.Net) host.Net { return harness.Tap(n, r.observer.noteBackendRequest) }
 	return harness.RunCluster(ctx, w, cfg, r.report, func(c *cluster.Cluster) error {

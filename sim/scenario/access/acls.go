@@ -34,6 +34,9 @@ func (e evaluator) aclAllows(n need, b bound) bool {
 	case usesGrants && !e.followsLink(n): // Swift's ACLs decide about what the grants do not reach
 		return false
 	}
+	if n.private && matchesAny(readActions, n.action) && (b == certainly || !e.q.who.mayOwn(n.key)) {
+		return false
+	}
 	bucket := e.view.bucketOf(n.bucket)
 	aimsAtParts := n.bucket != bucket.name || n.version != nil && n.version.isPart()
 	return e.containerACLsAllow(bucket.settings, n) || aimsAtParts && e.containerACLsAllow(bucket.partSettings, n)

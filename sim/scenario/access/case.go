@@ -80,6 +80,9 @@ func (c *testCase) try(ctx context.Context, q *request) {
 		c.runExpirer(ctx)
 		c.checkDaemons(ctx)
 	}
+	if strings.Contains(q.text(), "private") {
+		q.who.privateWrites = append(q.who.privateWrites, q.text())
+	}
 	e := evaluator{c.deployment, c.view, q}
 	resp := c.send(ctx, q)
 	c.note("%v sends %v: %v", q.who, q, resp)

@@ -267,6 +267,14 @@ func (c *comparison) compareVersion(b *bucket, old, v *version) {
 	if old.acl != v.acl {
 		c.add(fmt.Sprint("changes the ACL of ", old), waysTo("PutObjectAcl", old)...)
 	}
+	if old.private != v.private {
+		ways := waysTo("PutObjectAcl", old)
+		byWriteACL := !c.q.who.isIAM() && (v.private || c.q.who.mayOwn(v.key))
+		if byWriteACL || !c.q.query.Has("acl") { // the latter has stored the key again
+			ways = append(ways, onKey("PutObject", v.bucket, v.key))
+		}
+		c.add(fmt.Sprint("changes the privacy of ", old), ways...)
+	}
 	c.compareLocks(old, v)
 }
 

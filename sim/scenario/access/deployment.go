@@ -81,6 +81,7 @@ func (d deployment) config() cluster.Config {
 	files := map[string]string{}
 	tune := func(l *layout.Cluster) {
 		l.Cache, l.IAMSecret = true, secret
+		l.FernetKey = secret // tokens then outlast a restart of the proxy
 		l.Policies = []layout.Policy{{Name: "gold", Replicas: 1, Strong: d.strong}}
 		l.Filters = map[string][]string{"s3api": {
 			"min_segment_size = 1", "anonymous_account = " + cluster.Account, "lifecycle = true", fmt.Sprint("s3_acl = ", d.s3ACL),

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"apus/impl/client/iamapi"
@@ -38,6 +40,14 @@ type identity struct {
 	policy     *policy   // the inline policy, or that of the session
 	keys       iamapi.Credentials
 	token      string // for the Swift API
+	// privateWrites has the text of the requests with which it may have made an object private.
+	privateWrites []string
+}
+
+// mayOwn reports whether the client may be the one who has made an object private, also one that has been archived since.
+func (who *identity) mayOwn(key string) bool {
+	namesKey := func(request string) bool { return strings.Contains(request, markerPattern.FindString(key)) }
+	return who.kind == tempauthUser && slices.ContainsFunc(who.privateWrites, namesKey)
 }
 
 func (who *identity) String() string {
@@ -69,7 +79,8 @@ func (who *identity) arn() string {
 	return "arn:aws:iam::" + accountName + ":" + resource + who.path + who.name
 }
 
-func tempauthIdentity(k kind, name, key string) *identity {
+func (r *run) tempauthIdentity(k kind, name string) *identity {
+	key := r.configuredKeys[name]
 	return &identity{kind: k, name: name, path: "/", keys: iamapi.Credentials{AccessKeyID: accountName + ":" + name, SecretAccessKey: key}}
 }
 
@@ -85,7 +96,7 @@ func (c *testCase) drawClient() *identity {
 
 // createIdentities creates the users and the role of the case, without policies.
 func (c *testCase) createIdentities(ctx context.Context) {
-	c.owner, c.guest = tempauthIdentity(tempauthOwner, "tester", "testing"), tempauthIdentity(tempauthUser, "tester3", "testing3")
+	c.owner, c.guest = c.tempauthIdentity(tempauthOwner, "tester"), c.tempauthIdentity(tempauthUser, "tester3")
 	if c.observer.user == nil {
 		c.observer.user, c.observer.root = c.createUser(ctx, iamAdmin, "observer"), &identity{kind: iamRoot, name: iamapi.Root}
 		c.createKey(ctx, c.observer.root)

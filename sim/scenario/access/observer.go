@@ -98,8 +98,9 @@ func (o *observer) read(ctx context.Context, buckets []string, policies map[stri
 			o.readDocuments(ctx, b)
 			o.readKeys(ctx, b)
 			o.readUploads(ctx, b)
-			if b.closed = o.isClosed(ctx, name); !b.closed { // the policy applies once it is open
-				b.policy = policies[markerPattern.FindString(b.settings["?policy"])]
+			b.policy = policies[markerPattern.FindString(b.settings["?policy"])]
+			if b.closed = o.isClosed(ctx, name); b.closed { // the policy allows only once it is open
+				b.policy = b.policy.onlyDenies()
 			}
 		}
 		o.readParts(ctx, b)
@@ -138,7 +139,7 @@ func (o *observer) readDocuments(ctx context.Context, b *bucket) {
 
 // isClosed reports whether an import has created a bucket, and not yet opened it.
 func (o *observer) isClosed(ctx context.Context, bucket string) bool {
-	q := newRequest(s3API, http.MethodGet, bucket, "").withQuery("apus-import", "").withHeader("X-Amz-Apus-Import", observerAgent)
+	q := newRequest(s3API, http.MethodGet, bucket, "").withQuery("apus-import", "").withHeader(importHeader, observerAgent)
 	return strings.Contains(o.get(ctx, q).body, "<Closed>true<")
 }
 
@@ -206,8 +207,9 @@ func (o *observer) readVersion(ctx context.Context, b *bucket, v *version) bool 
 		v.retention = strings.TrimSpace(element(retention, "Mode") + " " + element(retention, "RetainUntilDate"))
 		v.hold = strings.TrimSuffix(element(document("legal-hold"), "Status"), "OFF")
 	}
-	if o.run.deployment.s3ACL {
-		v.acl = grantsIn(document("acl"))
+	acl := o.get(ctx, newRequest(s3API, http.MethodGet, v.bucket, v.key).withVersion(id).withQuery("acl", ""))
+	if v.private = acl.header.Get("X-Amz-Apus-Acl") == "private"; o.run.deployment.s3ACL {
+		v.acl = grantsIn(acl.body)
 	}
 	return true
 }

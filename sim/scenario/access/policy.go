@@ -71,6 +71,13 @@ func (p *policy) hasDeny() bool {
 	return p != nil && slices.ContainsFunc(p.statements, func(s statement) bool { return s.effect == deny })
 }
 
+func (p *policy) onlyDenies() *policy {
+	if p == nil {
+		return nil
+	}
+	return &policy{text: p.text, statements: slices.DeleteFunc(slices.Clone(p.statements), func(s statement) bool { return s.effect != deny })}
+}
+
 func (s statement) covers(n need) bool {
 	return matchesAny(s.actions, n.action) != s.notAction && matchesAny(s.resources, n.resource()) != s.notResource
 }

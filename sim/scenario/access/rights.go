@@ -19,6 +19,8 @@ type need struct {
 	bucket, key string
 	facts       facts
 	version     *version // whose ACL applies; may be nil
+	// private means that the ACL of its container does not open the version, or the one to which a part belongs.
+	private bool
 	// implied means that the action needs no Allow, but must not be denied.
 	implied bool
 }
@@ -55,7 +57,7 @@ func onKey(action, bucket, key string) need { return need{action: action, bucket
 
 // onVersion returns the need of a request that names a version by its ID, or else by its key alone.
 func onVersion(action string, v *version, byID bool) need {
-	n := need{action: action, bucket: v.bucket, key: v.key, version: v, facts: facts{versionIDKey: ""}}
+	n := need{action: action, bucket: v.bucket, key: v.key, version: v, private: v.private, facts: facts{versionIDKey: ""}}
 	if byID {
 		n.action, n.facts[versionIDKey] = strings.Replace(action, "Object", "ObjectVersion", 1), v.id
 	}
@@ -105,7 +107,10 @@ func (e evaluator) permitsAny(needs []need) bool {
 
 func (e evaluator) permits(n need, b bound) bool {
 	who, rules := e.q.who, e.view.bucketOf(n.bucket).policy
-	evaluatesPolicies := who.isIAM() || e.q.api == s3API || e.policiesInSwift
+	if b == possibly && e.view.bucketOf(n.bucket).closed && e.q.header[importHeader] != nil { // no policy binds the import itself
+		rules = nil
+	}
+	obeysAllows := who.isIAM() || e.q.api == s3API || e.policiesInSwift
 	switch {
 	case n.action == unlocking:
 		return false
@@ -113,16 +118,14 @@ func (e evaluator) permits(n need, b bound) bool {
 		return b == possibly
 	case n.action == ownership:
 		return who.isOwner() && (n.bucket == "" || e.permits(n.as("PutBucketPolicy"), b))
-	case !evaluatesPolicies:
-		return who.kind == tempauthOwner || n.implied || !rules.hasDeny() && e.aclAllows(n, b)
-	case who.kind == tempauthOwner && !e.policiesInSwift && e.followsLink(n): // as in the Swift API
-		return b == possibly
 	case who.kind == iamRoot && matchesPattern("*BucketPolicy", n.action):
 		return true
 	case who.kind == tempauthOwner && matchesPattern("*BucketPolicy", n.action): // with s3_acl, only if it has created the bucket
 		return e.aclAllows(n, b)
 	case rules.matches(deny, who, n, !b), who.policy.matches(deny, who, n, !b), who.parent != nil && who.parent.policy.matches(deny, who, n, !b):
 		return false
+	case !obeysAllows:
+		return who.kind == tempauthOwner || n.implied || !rules.hasDeny() && e.aclAllows(n, b)
 	}
 	return n.implied || e.policiesAllow(rules, n, b) || e.aclAllows(n, b)
 }

@@ -47,6 +47,9 @@ func (c *testCase) setUp(ctx context.Context) {
 // asAdministrator sends a request as the observer. It may fail, because the view shows what it has done.
 func (c *testCase) asAdministrator(ctx context.Context, q *request) response {
 	q.who = c.observer.user
+	if q.api == s3API && c.view != nil && c.view.bucketOf(q.container).closed {
+		q.withHeader(importHeader, importSource)
+	}
 	resp := c.send(ctx, q.withHeader("User-Agent", observerAgent))
 	c.note("the administrator sends %v: %v", q, resp)
 	c.observe(ctx)
@@ -102,7 +105,7 @@ func (c *testCase) addData(ctx context.Context) {
 			c.addLock(q)
 		} else if oneIn(c.rng, 10) {
 			q = c.putObject(swiftAPI, t).withHeader("X-Delete-After", expiryDelaySeconds)
-		} else if c.deployment.s3ACL && oneIn(c.rng, 2) {
+		} else if oneIn(c.rng, 2) {
 			c.addGrant(q)
 		}
 		c.asAdministrator(ctx, q)
@@ -111,7 +114,11 @@ func (c *testCase) addData(ctx context.Context) {
 
 // uploadParts begins a multipart upload, and mostly completes it.
 func (c *testCase) uploadParts(ctx context.Context, t subject) {
-	id := element(c.asAdministrator(ctx, c.createUpload(t)).body, "UploadId")
+	create := c.createUpload(t)
+	if oneIn(c.rng, 3) {
+		c.addGrant(create)
+	}
+	id := element(c.asAdministrator(ctx, create).body, "UploadId")
 	if id == "" {
 		return
 	}
@@ -123,7 +130,7 @@ func (c *testCase) uploadParts(ctx context.Context, t subject) {
 
 // administer makes a random administrative change.
 func (c *testCase) administer(ctx context.Context) {
-	switch c.rng.IntN(16) {
+	switch c.rng.IntN(18) {
 	case 0:
 		c.movePath(ctx, pick(c.rng, c.user, c.admin))
 	case 1, 2:
@@ -136,9 +143,23 @@ func (c *testCase) administer(ctx context.Context) {
 		c.setPolicy(ctx, c.admin, c.drawAdministratorPolicy())
 	case 7, 8, 9, 10:
 		c.addData(ctx)
+	case 11:
+		c.beginImport(ctx)
+	case 12:
+		c.replaceKey(ctx)
 	default:
 		c.setPolicy(ctx, pick(c.rng, c.user, c.user, c.user, c.user, c.role), c.drawIdentityPolicy())
 	}
+}
+
+// beginImport creates the last bucket as an import does, with a policy and an object, unless it exists.
+func (c *testCase) beginImport(ctx context.Context) {
+	name := c.buckets[len(c.buckets)-1]
+	if !c.asAdministrator(ctx, newRequest(s3API, http.MethodPut, name, "").withHeader(importHeader, importSource)).succeeded() {
+		return
+	}
+	c.changeBucketPolicy(ctx, name)
+	c.asAdministrator(ctx, c.putObject(s3API, c.drawAnyKey(c.view.bucketOf(name))))
 }
 
 // drawAdministratorPolicy returns an inline policy that, if it is a Deny, ends the administrator's ownership.

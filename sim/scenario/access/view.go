@@ -16,6 +16,8 @@ const (
 	nullID         = "null"
 	// classTag is the tag that conditions test.
 	classTag = "class"
+	// importHeader names the source of an import, which is always importSource.
+	importHeader, importSource = "X-Amz-Apus-Import", "source"
 )
 
 // view is everything that the observer can read.
@@ -57,6 +59,7 @@ type version struct {
 	tags            map[string]string
 	retention, hold string // as "MODE DATE" and "ON"
 	acl             string
+	private         bool
 }
 
 // content is what only a new version may change. Links are not followed.
@@ -69,7 +72,8 @@ type content struct {
 func (v *version) String() string { return fmt.Sprintf("version %s of %s/%s", v.id, v.bucket, v.key) }
 
 func (v *version) describe() string {
-	return fmt.Sprintf("%v: current=%t marker=%t %+v expiry=%q hiddenAt=%q tags=%v lock=%q acl=%q", v, v.current, v.deleteMarker, v.content, v.expiry, v.hiddenAt, v.tags, v.retention+v.hold, v.acl)
+	return fmt.Sprintf("%v: current=%t marker=%t %+v expiry=%q hiddenAt=%q tags=%v lock=%q acl=%q private=%t",
+		v, v.current, v.deleteMarker, v.content, v.expiry, v.hiddenAt, v.tags, v.retention+v.hold, v.acl, v.private)
 }
 
 func (c content) etag() string { return harness.ETagOf(c.bytes) }

@@ -206,6 +206,12 @@ func (p *Policy) Denies() bool {
 	return slices.ContainsFunc(p.statements, func(s statement) bool { return s.deny })
 }
 
+// OnlyDenies returns the policy without its Allow statements.
+func (p *Policy) OnlyDenies() *Policy {
+	denies := slices.DeleteFunc(slices.Clone(p.statements), func(s statement) bool { return !s.deny })
+	return &Policy{statements: denies, bound: p.bound, rights: p.rights}
+}
+
 // MayAllow reports whether any statement could allow the principal one of the actions,
 // on some resource and under some conditions.
 func (p *Policy) MayAllow(principal Principal, actions ...string) bool {
