@@ -178,7 +178,7 @@ func (i *importCommand) prepare(ctx context.Context, name string) *bucketImport 
 	if i.abandon {
 		if b.err = importer.Abandon(ctx, from, to); b.err == nil {
 			b.Open = true
-			i.say("%s: open to writes, not compared with the source, and without its policy, lifecycle rules and default retention.\n", name)
+			i.say("%s: open to writes, not compared with the source, and without its lifecycle rules and default retention. Its policy keeps only what it denies.\n", name)
 		}
 		return b
 	}

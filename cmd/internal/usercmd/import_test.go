@@ -319,7 +319,7 @@ func TestClosedBucket(t *testing.T) {
 	m.ok(m.to.Put(ctx, "k", nil, nil, 0))
 }
 
-// The policy applies only once the bucket is open, and a setting that the source has dropped goes too.
+// The policy allows only once the bucket is open, and a setting that the source has dropped goes too.
 func TestImportedSettings(t *testing.T) {
 	t.Parallel()
 	m, ctx := startMove(t, aio.Config{}), t.Context()

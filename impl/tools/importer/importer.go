@@ -164,16 +164,25 @@ func (i *Import) open(ctx context.Context) error {
 	return i.To.Open(ctx)
 }
 
-// Abandon opens a bucket as it is. It first deletes the policy and the lifecycle rules, which would reveal or delete an incomplete copy.
+// Abandon opens a bucket as it is. It first deletes the lifecycle rules and the Allow statements of the policy, which would
+// delete or reveal an incomplete copy.
 func Abandon(ctx context.Context, from, to *s3.Bucket) error {
 	to.Header.Set(imports.SourceHeader, from.String())
 	state, err := to.Import(ctx)
-	for _, name := range []string{"policy", "lifecycle"} {
-		if err == nil && state.Closed {
-			err = deleteSetting(ctx, to, name)
-		}
-	}
 	if err != nil {
+		return err
+	}
+	if !state.Closed {
+		return to.Open(ctx)
+	}
+	policy, err := to.Setting(ctx, bucketPolicy)
+	if err != nil {
+		return err
+	}
+	if err := keepDenies(ctx, to, policy); err != nil {
+		return err
+	}
+	if err := deleteSetting(ctx, to, "lifecycle"); err != nil {
 		return err
 	}
 	return to.Open(ctx)

@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	versioning  = "versioning"
-	objectLock  = "object-lock"
-	publicBlock = "publicAccessBlock"
+	versioning   = "versioning"
+	objectLock   = "object-lock"
+	publicBlock  = "publicAccessBlock"
+	bucketPolicy = "policy"
 )
 
-// Settings returns the subresources that an import brings unless it is told not to. The public access block comes last, because
-// it refuses a public policy that the source may have from before.
-func Settings() []string { return []string{"tagging", "cors", "lifecycle", "policy", publicBlock} }
+// Settings returns the subresources that an import brings unless it is told not to.
+func Settings() []string { return []string{"tagging", "cors", "lifecycle", bucketPolicy, publicBlock} }
 
 // bucketSettings are those of the source.
 type bucketSettings struct {
@@ -78,7 +78,7 @@ func (i *Import) readSettings(ctx context.Context, b *s3.Bucket, names ...string
 			Tags                      []struct{}       `xml:"TagSet>Tag"`
 			Rule                      defaultRetention `xml:"Rule>DefaultRetention"`
 		}
-		if err == nil && text != nil && name != "policy" {
+		if err == nil && text != nil && name != bucketPolicy {
 			err = xml.Unmarshal(text, &doc)
 		}
 		switch {
@@ -131,30 +131,41 @@ type SettingError struct {
 
 func (e *SettingError) Error() string { return fmt.Sprintf("the setting %s: %v", e.Name, e.Err) }
 
-// bringSettings makes [Settings] those of the source, apart from any that the destination refuses. In a closed bucket, neither a policy
-// nor lifecycle rules have an effect.
+// bringSettings makes [Settings] those of the source, apart from any that the destination refuses. In a closed bucket, neither the
+// Allow statements of a policy nor lifecycle rules have an effect.
 func (i *Import) bringSettings(ctx context.Context) error {
 	i.refused = nil
-	if err := deleteSetting(ctx, i.To, publicBlock); err != nil {
-		return err
-	}
 	for _, name := range Settings() {
-		document := i.settings.documents[name]
-		if document != nil {
-			err := i.To.SetSetting(ctx, name, document)
-			refusal, _ := errors.AsType[*s3.Error](err)
-			if err == nil {
-				continue
-			} else if status := s3.Status(err); s3.IsTransient(err) || status != http.StatusBadRequest && status != http.StatusNotImplemented {
-				return err
-			}
-			i.refused = append(i.refused, &SettingError{name, refusal})
-		}
-		if err := deleteSetting(ctx, i.To, name); err != nil {
+		if err := i.bringSetting(ctx, name); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (i *Import) bringSetting(ctx context.Context, name string) error {
+	document := i.settings.documents[name]
+	if document == nil {
+		return deleteSetting(ctx, i.To, name)
+	}
+	err := i.To.SetSetting(ctx, name, document)
+	if !isRefusal(err) {
+		return err
+	}
+	refusal, _ := errors.AsType[*s3.Error](err)
+	i.refused = append(i.refused, &SettingError{name, refusal})
+	if name == bucketPolicy {
+		return keepDenies(ctx, i.To, document)
+	}
+	return deleteSetting(ctx, i.To, name)
+}
+
+// isRefusal reports whether an error means that the destination cannot have a setting.
+func isRefusal(err error) bool {
+	if err == nil || s3.IsTransient(err) {
+		return false
+	}
+	return s3.Status(err) == http.StatusBadRequest || s3.Status(err) == http.StatusNotImplemented
 }
 
 // deleteSetting deletes what an earlier run may have brought.
