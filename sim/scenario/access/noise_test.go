@@ -18,7 +18,7 @@ var notSent = slices.Concat(
 	strings.Fields(`x-backend* *-sysmeta* *-device *-host *-partition x-delete-at-container x-container-root-db-state x-size x-etag x-content-type`),
 	// Only responses have these.
 	strings.Fields(`*-used *-count x-account-status x-copied-from* x-manifest-etag x-object-current-version-id x-put-timestamp x-robots-tag x-storage-url
-		x-trans-id* *-request-id x-amz-id-2 x-amz-bucket-region x-amz-delete-marker x-amz-expiration *-version-id`),
+		x-trans-id* *-request-id x-amz-id-2 x-amz-apus-acl x-amz-bucket-region x-amz-delete-marker x-amz-expiration *-version-id`),
 	// These carry credentials, or the identity from Keystone.
 	strings.Fields(`x-auth-* x-storage-pass x-storage-token x-storage-user x-amz-algorithm x-amz-credential x-amz-date x-amz-expires x-amz-sign*
 		x-amz-security-token action secretaccesskey awsaccesskeyid signature expires temp_url_* swiftinfo_* x-identity-* x-is-admin-project *-project-* x-role* x-service-* x-tenant* x-user*`),
