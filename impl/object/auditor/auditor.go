@@ -77,6 +77,7 @@ type Auditor struct {
 	bytesPerSecond  float64
 	zbfPerSecond    float64 // files per second for ZBF; 0 disables it
 	zbfOnly         bool
+	keepMisplaced   bool
 	chunkSize       int
 	tempfileTimeout time.Duration
 	sizes           []int64
@@ -101,7 +102,7 @@ const (
 
 // New reads the options of diskfile, interval, log_time, concurrency, files_per_second,
 // bytes_per_second, zero_byte_files_per_second, zero_byte_fps, disk_chunk_size,
-// rsync_tempfile_timeout, object_size_stats and watchers.
+// rsync_tempfile_timeout, object_size_stats, quarantine_when_hash_location_mismatch and watchers.
 func New(h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *event.Sink) (*Auditor, error) {
 	cfg := diskfile.ReadConfig(opts)
 	replicator := opts.Sibling("object-replicator")
@@ -121,6 +122,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings Rings, ev *
 		tempfileTimeout: readTempfileTimeout(opts, replicator),
 		sizes:           readSizes(opts),
 		swiftDir:        opts.SwiftDir(),
+		keepMisplaced:   !opts.Bool("quarantine_when_hash_location_mismatch", true),
 	}
 	if fps := opts.Float("zero_byte_fps", 0, 0, 1e9); fps > 0 {
 		a.zbfPerSecond, a.zbfOnly = fps, true

@@ -429,6 +429,21 @@ func TestWrongHash(t *testing.T) {
 	})
 }
 
+func TestMisplacedObject(t *testing.T) {
+	for option, quarantined := range map[string]int{"": 1, "quarantine_when_hash_location_mismatch = false": 0} {
+		bubble(t, func(t *testing.T, n *node) {
+			for i := range 5 {
+				n.put("d1", 0, fmt.Sprint("o", i), "body")
+			}
+			o := n.put("d1", 0, "misplaced", "body")
+			require.NoError(t, n.host.FS.Rename(o.Dir, path.Join(path.Dir(o.Dir), strings.Repeat("0", 29)+path.Base(path.Dir(o.Dir)))))
+			require.NoError(t, n.auditor(option).Once(t.Context()))
+			require.Len(t, n.quarantined, quarantined, option)
+			require.Contains(t, n.log.String(), "does not belong in this directory")
+		})
+	}
+}
+
 // Intact objects among the corrupt ones do not let the auditor go on, but the operator can.
 func TestMostlyCorrupt(t *testing.T) {
 	for corrupt, want := range map[int]int{15: 15, 24: 0, 29: 0} {

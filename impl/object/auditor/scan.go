@@ -245,6 +245,7 @@ func (s *scan) recordError(err error) {
 // auditObject audits one object and reports whether it exists and is intact.
 func (s *scan) auditObject(d *diskfile.Device, o *diskfile.Object) (ok bool, err error) {
 	watch := host.StartStopwatch()
+	o.KeepMisplaced = s.keepMisplaced
 	o.CheckQuarantine = func() error { return s.mayQuarantine(d) }
 	out, err := o.Audit(diskfile.AuditOptions{
 		ReadBody: s.kind == all, ChunkSize: s.chunkSize, RsyncTempAge: s.tempfileTimeout,

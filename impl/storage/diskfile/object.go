@@ -27,6 +27,8 @@ type Object struct {
 	CheckMeta func(Metadata) error
 	// CheckQuarantine, if set, is called before the object is quarantined as corrupt. An error prevents that.
 	CheckQuarantine func() error
+	// KeepMisplaced makes a name that does not have the hash of its directory an ordinary error, instead of corruption.
+	KeepMisplaced bool
 	// Slot, if set, is durable before a write takes effect.
 	Slot *Slot
 

@@ -353,7 +353,11 @@ func (o *Object) verifyName(name string) error {
 	if !o.Path.IsObject() {
 		p, err := swift.ParsePath(name)
 		if err != nil || !p.IsObject() || o.dev.m.hasher.Hash(p) != o.hash {
-			return swift.E("diskfile.Open", o.Dir, swift.Corrupt, fmt.Errorf("the name %q does not belong in this directory", name))
+			misplaced := fmt.Errorf("the name %q does not belong in this directory", name)
+			if o.KeepMisplaced {
+				return swift.E("diskfile.Open", o.Dir, swift.Other, fmt.Errorf("%w; compare the hash prefix and suffix in swift.conf", misplaced))
+			}
+			return swift.E("diskfile.Open", o.Dir, swift.Corrupt, misplaced)
 		}
 		o.Path = p
 		return nil

@@ -7,6 +7,7 @@
 package dispersion
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,7 +48,7 @@ type session struct {
 // commonOptions holds the command-line options that both tools take.
 type commonOptions struct {
 	containerOnly, objectOnly, insecure bool
-	policy                              string
+	policy, section                     string
 }
 
 func (c *commonOptions) flags(f *pflag.FlagSet) {
@@ -55,6 +56,7 @@ func (c *commonOptions) flags(f *pflag.FlagSet) {
 	f.BoolVar(&c.objectOnly, "object-only", false, "")
 	f.BoolVar(&c.insecure, "insecure", false, "")
 	f.StringVarP(&c.policy, "policy-name", "P", "", "")
+	f.StringVarP(&c.section, "section", "s", "", "")
 }
 
 // parse parses a command line. If done is true, the tool should exit with code.
@@ -81,7 +83,17 @@ func load(h *host.Host, std tools.Std, args []string, c commonOptions) (*session
 	if err != nil {
 		return nil, fmt.Errorf("Unable to read config file: %s: %w", name, err) //nolint:staticcheck // Swift's message
 	}
-	conf := file.Plain().Section("dispersion")
+	file = file.Plain()
+	conf := file.Section("dispersion")
+	if c.section != "" {
+		if !file.Has(c.section) {
+			return nil, fmt.Errorf("%s has no section [%s]", name, c.section)
+		}
+		overrides := file.Section(c.section)
+		for _, key := range overrides.Keys() {
+			conf.Set(key, overrides.String(key, ""))
+		}
+	}
 	w := &session{
 		host: h, std: std, conf: conf, dir: std.Abs(conf.SwiftDir()),
 		retries:     int(conf.Int("retries", 5, 0, 100)),
@@ -97,9 +109,9 @@ func load(h *host.Host, std tools.Std, args []string, c commonOptions) (*session
 		return nil, err
 	}
 	w.policy = w.swift.Policies.Default()
-	if c.policy != "" {
-		if w.policy = w.swift.Policies.ByName(c.policy); w.policy == nil {
-			return nil, fmt.Errorf("Unable to find policy: %s", c.policy) //nolint:staticcheck // Swift's message
+	if name := cmp.Or(c.policy, conf.String("policy_name", "")); name != "" {
+		if w.policy = w.swift.Policies.ByName(name); w.policy == nil {
+			return nil, fmt.Errorf("Unable to find policy: %s", name) //nolint:staticcheck // Swift's message
 		}
 	}
 	return w, nil

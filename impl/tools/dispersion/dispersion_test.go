@@ -119,6 +119,23 @@ func TestHealthy(t *testing.T) {
 	})
 }
 
+func TestSectionsAndMetrics(t *testing.T) {
+	run(t, func(c *cluster) {
+		c.Proxy.Write("/etc/swift/dispersion.conf", conf("http://10.0.1.1:5000/auth/v1.0", "d:er", "dispersion_coverage = 50",
+			"[objects]", "container_report = no", "metrics_filename = /etc/swift/objects.prom", "prom_user_label_site = a", "[other]", "policy_name = tin"))
+		c.mustRun(Populate)
+		c.mustRun(Report, "--section", "objects")
+		metrics := c.Proxy.Read("/etc/swift/objects.prom")
+		require.Contains(t, metrics, `swift_dispersion_object_copies_found{user_site="a",policy="0"} 96`+"\n")
+		require.NotContains(t, metrics, "container")
+		for section, want := range map[string]string{"other": "Unable to find policy: tin", "absent": "no section [absent]"} {
+			code, _, err := c.call(Report, "-s", section)
+			require.Equal(t, 1, code)
+			require.Contains(t, err, want)
+		}
+	})
+}
+
 // The report shows a node that is down and a device without copies. It finishes in bounded
 // time, even if the node accepts connections but never responds.
 func TestMissingCopies(t *testing.T) {

@@ -34,6 +34,8 @@ Options:
   --insecure            do not verify the auth server's TLS certificate
   -P POLICY_NAME, --policy-name=POLICY_NAME
                         storage policy
+  -s SECTION, --section=SECTION
+                        section of conf_file that overrides [dispersion]
 `
 
 // Populate runs swift-dispersion-populate.

@@ -35,12 +35,15 @@ Options:
   --insecure            do not verify the auth server's TLS certificate
   -P POLICY_NAME, --policy-name=POLICY_NAME
                         storage policy
+  -s SECTION, --section=SECTION
+                        section of conf_file that overrides [dispersion]
 `
 
 // report is a run of swift-dispersion-report.
 type report struct {
 	*session
 	json, debug, partitions bool
+	tallies                 []tally
 }
 
 // Report runs swift-dispersion-report.
@@ -59,6 +62,9 @@ func Report(ctx context.Context, h *host.Host, args []string, std tools.Std) int
 	if err == nil {
 		r.session = w
 		err = r.run(ctx, c)
+	}
+	if err == nil {
+		err = r.writeMetrics()
 	}
 	if err != nil {
 		fmt.Fprintln(std.Err, err)
@@ -160,6 +166,7 @@ func (r *report) check(ctx context.Context, kind, ringName string, names []strin
 	if kind == "container" {
 		delete(t.missing, 0) // partitions missing 0 copies are reported only for objects
 	}
+	r.tallies = append(r.tallies, t)
 	if r.json {
 		return t.json(), nil
 	}

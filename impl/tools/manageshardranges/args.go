@@ -45,7 +45,7 @@ func verbs() []verb {
 			list{promptOptions, compactOptions, expandingOption}, (*tool).compact},
 		{"repair", "", "remove overlaps, or with --gaps fill gaps, in a root container",
 			list{promptOptions, repairOptions, expandingOption}, (*tool).repair},
-		{"analyze", "", "report what repair would do; FILE holds the output of show", list{analyzeOptions}, (*tool).analyze},
+		{"analyze", "", "report what repair would do; FILE may also hold the output of show", list{analyzeOptions}, (*tool).analyze},
 	}
 }
 
@@ -59,6 +59,7 @@ type options struct {
 	skipCommits, forceCommits     bool
 	force, thenEnable, yes        bool
 	dryRun, gaps                  bool
+	fromDB, fromJSON              bool
 	includeDeleted, brief, quoted bool
 	includes, accountPrefix       string
 	replaceTimeout, enableTimeout uint32 // seconds
@@ -131,6 +132,8 @@ func repairOptions(f *pflag.FlagSet, o *options) {
 }
 
 func analyzeOptions(f *pflag.FlagSet, o *options) {
+	f.BoolVar(&o.fromDB, "db", false, "FILE is a container database; the default if its name ends in .db")
+	f.BoolVar(&o.fromJSON, "json", false, "FILE holds the output of show; the default otherwise")
 	f.Uint32Var(&o.minShardAge, "min-shard-age", 0, minShardAgeUsage)
 }
 

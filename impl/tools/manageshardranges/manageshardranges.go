@@ -73,8 +73,13 @@ func (t *tool) run() (err error) {
 	if err := t.readConfig(); err != nil {
 		return err
 	}
-	if t.verb.name == "analyze" {
-		return t.verb.run(t)
+	if t.fromDB && t.fromJSON {
+		t.statusf("--db and --json exclude each other")
+		return errInvalid
+	}
+	isDatabase := t.fromDB || !t.fromJSON && strings.HasSuffix(t.file, ".db")
+	if t.verb.name == "analyze" && !isDatabase {
+		return t.analyzeJSON()
 	}
 	if t.verb.operand == inputOperand && t.operand != "-" {
 		_, _ = t.readInput(t.operand) // with the user's privileges; load reports the error

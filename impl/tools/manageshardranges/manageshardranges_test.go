@@ -258,6 +258,9 @@ func TestShardedContainer(t *testing.T) {
 		{"1::b:created:1", step{"DB repair --gaps -y", "", 0, "cannot fix gap", ""}},
 
 		{line, step{"- analyze", input(overlap), 0, "2 shard ranges being removed", ""}},
+		{line, step{"- analyze --json", "[]", 0, "No shards found", ""}},
+		{overlap, step{"DB analyze", "", 0, "2 shard ranges being removed", ""}},
+		{overlap, step{"DB analyze --db --json", "", 2, "exclude each other", ""}},
 		{line, step{"- analyze", input(holes), 1, "Found no complete sequence", ""}},
 		{line, step{"DB merge - -n", input("5:c:e:active:1"), 3, "overlaps!", ""}},
 		{line, step{"DB merge - -n", input("2:b:d:shrinking:1"), 3, "gaps!", ""}},

@@ -39,11 +39,22 @@ func (t *tool) repair() error {
 }
 
 func (t *tool) analyze() error {
-	ranges, err := t.load(t.file, storedKeys, (*record).stored)
-	if err == nil {
-		_, err = t.findDonors(broker.CombineShardRanges(ranges))
+	if len(t.shards) == 0 {
+		t.linef("No shards found, nothing to do.")
+		return nil
 	}
+	_, err := t.findDonors(t.shards)
 	return err
+}
+
+// analyzeJSON is like analyze, for the output of show instead of a database.
+func (t *tool) analyzeJSON() error {
+	ranges, err := t.load(t.file, storedKeys, (*record).stored)
+	if err != nil {
+		return err
+	}
+	t.shards = broker.CombineShardRanges(ranges)
+	return t.analyze()
 }
 
 // findDonors chooses the ranges that remain, and prints and returns those that must shrink into them.

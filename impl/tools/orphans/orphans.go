@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -33,8 +34,7 @@ have no .pid files either, so do not use --kill on machines where systemd runs t
 
 Options:
   -h, --help            show this help message and exit
-  -a HOURS, --age=HOURS
-                        minimum age (default 24)
+  -a AGE, --age=AGE     minimum age in hours, or such as 15m or 2h30m (default 24)
   -k SIGNAL, --kill=SIGNAL
                         send this signal, for example TERM or 15
   -w, --wide            do not cut lines at 80 characters
@@ -47,14 +47,18 @@ Example: swift-orphans -a 2 -k TERM
 // Run runs swift-orphans. It prints nothing if there are no orphans.
 func Run(_ context.Context, h *host.Host, args []string, std tools.Std) int {
 	f := pflag.NewFlagSet("swift-orphans", pflag.ContinueOnError)
-	hours := f.IntP("age", "a", 24, "")
+	age := 24 * time.Hour
+	f.FuncP("age", "a", "", func(text string) (err error) {
+		age, err = parseAge(text)
+		return err
+	})
 	signal := f.StringP("kill", "k", "", "")
 	wide := f.BoolP("wide", "w", false, "")
 	dir := f.StringP("run-dir", "r", processes.RunDir, "")
 	if code, done := tools.Options(f, args, help, std); done {
 		return code
 	}
-	list, err := find(h.FS, std.Abs(*dir), *hours)
+	list, err := find(h.FS, std.Abs(*dir), age)
 	if err == nil && len(list) > 0 {
 		processes.Print(std.Out, list, *wide)
 		if *signal != "" {
@@ -68,8 +72,20 @@ func Run(_ context.Context, h *host.Host, args []string, std tools.Std) int {
 	return tools.ExitOK
 }
 
-// find lists the orphans that are at least the given number of hours old.
-func find(hfs host.FS, dir string, hours int) ([]processes.Process, error) {
+// parseAge parses a duration, whose default unit is the hour.
+func parseAge(text string) (time.Duration, error) {
+	if _, err := strconv.ParseFloat(text, 64); err == nil {
+		text += "h"
+	}
+	age, err := time.ParseDuration(text)
+	if err != nil {
+		return 0, errors.New("use a number of hours, or a duration such as 15m or 2h30m")
+	}
+	return age, nil
+}
+
+// find lists the orphans that have at least the given age.
+func find(hfs host.FS, dir string, age time.Duration) ([]processes.Process, error) {
 	known, err := pids(hfs, dir)
 	if err != nil {
 		return nil, err
@@ -85,7 +101,7 @@ func find(hfs host.FS, dir string, hours int) ([]processes.Process, error) {
 	var orphans []processes.Process
 	for _, p := range all {
 		words := strings.Fields(p.Command())
-		if len(words) == 0 || p.Hours() < hours || slices.ContainsFunc(words, isOnceArg) {
+		if len(words) == 0 || p.Age < age || slices.ContainsFunc(words, isOnceArg) {
 			continue
 		}
 		if words[0] == processes.Node || words[0] == "orphans" { // swift-init starts neither; the latter is Python's swift-orphans

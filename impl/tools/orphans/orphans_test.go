@@ -72,6 +72,9 @@ func TestOrphans(t *testing.T) {
 		{"-a 0", "Hours PID Command\n    0   7 proxy-server /etc/swift/proxy-server.conf\n" +
 			"  720 123 object-updater /etc/swift/object-server/1.conf\n", ""},
 		{"-a 721 -k TERM", "", ""},
+		{"-a 0.5", updater, ""},
+		{"-a 2m", updater, ""},
+		{"-a 720h30m", "", ""},
 		{"-k TERM", updater + sending + "TERM (15) signal...Done.\n", "123 15"},
 		{"--kill=9", updater + sending + "9 (9) signal...Done.\n", "123 9"},
 		{"-k sighup", updater + sending + "sighup (1) signal...Done.\n", "123 1"},

@@ -2,7 +2,9 @@ package ringcomposer
 
 import (
 	"bytes"
+	"compress/gzip"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -71,6 +73,24 @@ func (d workDir) mustFail(line, wantErr string) {
 	require.Equal(d.t, 2, code, line)
 	require.Empty(d.t, out)
 	require.Contains(d.t, errOut, wantErr)
+}
+
+func TestFormatVersion(t *testing.T) {
+	d := workDir{t, t.TempDir()}
+	d.build("one", 4, 2, 1)
+	d.build("two", 4, 1, 2)
+	d.mustFail("all compose one two --output all.ring.gz --format-version 3", "use 1 or 2")
+	for option, magic := range map[string]string{"": "R1NG\x00\x01", "--format-version 2": "R1NG\x00\x02"} {
+		d.must("all compose one two --force --output all.ring.gz " + option)
+		file, err := os.ReadFile(filepath.Join(d.dir, "all.ring.gz"))
+		require.NoError(t, err)
+		content, err := gzip.NewReader(bytes.NewReader(file))
+		require.NoError(t, err)
+		got := make([]byte, len(magic))
+		_, err = io.ReadFull(content, got)
+		require.NoError(t, err)
+		require.Equal(t, magic, string(got))
+	}
 }
 
 func TestComposes(t *testing.T) {
