@@ -10,6 +10,7 @@ import (
 
 	"apus/impl/client/iamapi"
 	"apus/impl/lib/panics"
+	"apus/impl/middleware/containerquotas"
 	"apus/impl/queue/multipart"
 	"apus/impl/web"
 )
@@ -35,13 +36,17 @@ func readUsage(swift swiftClient, bucket string) usage {
 		n, _ := strconv.ParseInt(h.Get(name), 10, 64) // 0 if it is missing
 		return n
 	}
-	h, err := swift(http.MethodHead, bucket)
+	h, err := swift(http.MethodHead, bucket, containerquotas.WantTotalHeader, "true")
 	if err != nil {
 		return usage{}
 	}
-	parts, _ := swift(http.MethodHead, bucket+multipart.ContainerSuffix) // most buckets have none
+	bytes := number(h, containerquotas.TotalHeader)
+	if h[containerquotas.TotalHeader] == nil { // the pipeline lacks that filter
+		parts, _ := swift(http.MethodHead, bucket+multipart.ContainerSuffix) // most buckets have none
+		bytes = number(h, "X-Container-Bytes-Used") + number(parts, "X-Container-Bytes-Used")
+	}
 	return usage{
-		Known: true, Objects: number(h, "X-Container-Object-Count"), Bytes: number(h, "X-Container-Bytes-Used") + number(parts, "X-Container-Bytes-Used"),
+		Known: true, Objects: number(h, "X-Container-Object-Count"), Bytes: bytes,
 		Quota: number(h, "X-Container-Meta-Quota-Bytes"), StoragePolicy: h.Get("X-Storage-Policy"),
 	}
 }

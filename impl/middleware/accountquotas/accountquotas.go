@@ -1,6 +1,6 @@
 // Package accountquotas is the account_quotas filter. It limits the bytes and objects in an
 // account, in total and per storage policy. Only resellers can set quotas, and they are exempt
-// from them.
+// from them. Package quota describes how they are enforced.
 //
 // Clients send X-Account-Quota-Bytes and X-Account-Quota-Count, optionally with the suffix
 // -Policy-<name>. An X-Remove- prefix or an empty value removes a quota. Quotas are stored as
@@ -9,24 +9,28 @@
 package accountquotas
 
 import (
+	"cmp"
 	"context"
-	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/middleware"
+	"apus/impl/middleware/quota"
 	"apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
 
 type filter struct {
-	next     web.Handler
-	policies *policy.Set
-	headers  []quotaHeader
+	next, proxy web.Handler
+	swift       *config.Swift
+	headers     []quotaHeader
+	ledger      quota.Ledger
 }
 
 var _ middleware.Constructor = New
@@ -35,7 +39,9 @@ var _ middleware.Constructor = New
 func New(env *middleware.Env, _ *config.Section) (web.Filter, error) {
 	env.Info.Register("account_quotas", map[string]any{})
 	headers := quotaHeaders(env.Swift.Policies)
-	return func(next web.Handler) web.Handler { return &filter{next, env.Swift.Policies, headers} }, nil
+	return func(next web.Handler) web.Handler {
+		return &filter{next: next, proxy: cmp.Or(env.Proxy, next), swift: env.Swift, headers: headers}
+	}, nil
 }
 
 // Serve translates quota headers of account requests and enforces quotas on object PUTs.
@@ -71,6 +77,10 @@ func quotaHeaders(policies *policy.Set) []quotaHeader {
 
 func (f *filter) serveAccount(ctx context.Context, req *web.Request) *web.Response {
 	if req.Method == http.MethodPut || req.Method == http.MethodPost {
+		if f.namesUnknownQuota(req.Header) {
+			return web.Plain(http.StatusBadRequest, "A header X-Account-Quota-* names no quota. It must end in Bytes or Count, "+
+				"or in Bytes-Policy-NAME or Count-Policy-NAME with the name of a storage policy.")
+		}
 		out := *req
 		out.Header = req.Header.Clone()
 		if status := f.translate(out.Header, req.Reseller); status != 0 {
@@ -85,6 +95,17 @@ func (f *filter) serveAccount(ctx context.Context, req *web.Request) *web.Respon
 		}
 	}
 	return resp
+}
+
+// namesUnknownQuota reports whether a request sets a quota that would never be enforced, such as that of a misspelt policy.
+func (f *filter) namesUnknownQuota(h http.Header) bool {
+	for name := range h {
+		isThis := func(q quotaHeader) bool { return strings.EqualFold(name, "X-"+q.public) }
+		if strings.HasPrefix(name, "X-Account-Quota-") && !slices.ContainsFunc(f.headers, isThis) {
+			return true
+		}
+	}
+	return false
 }
 
 // translate converts the quota headers of a request to sysmeta. It returns an error status if
@@ -109,7 +130,7 @@ func (f *filter) translate(h http.Header, reseller bool) int {
 		case !present:
 		case !reseller:
 			return http.StatusForbidden
-		case value != "" && !isDigits(value):
+		case !quota.Valid(value):
 			return http.StatusBadRequest
 		default:
 			h.Set(s.stored, value)
@@ -118,25 +139,47 @@ func (f *filter) translate(h http.Header, reseller bool) int {
 	return 0
 }
 
+// maxAge is how long an account's usage may be used to allow uploads. Reading it takes a listing and several HEADs.
+const maxAge = 10 * time.Second
+
+// serveObjectPut enforces the quotas of the account, and then those of the container's policy.
 func (f *filter) serveObjectPut(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	a := info.Account(ctx, f.next, req, path.Account)
-	size := max(0, req.ContentLength)
 	bytes, ok := a.Sysmeta["quota-bytes"]
 	if !ok {
 		bytes = a.Meta["quota-bytes"]
 	}
-	if exceeds(bytes, a.Bytes, size) || exceeds(a.Sysmeta["quota-count"], a.ObjectCount, 1) {
-		return f.reject(ctx, req, "Upload exceeds quota.")
+	next := f.next
+	if hasPolicyQuota(a.Sysmeta) {
+		c := info.Container(ctx, f.next, req, path.Account, path.Container)
+		if p := f.swift.Policies.ByIndex(c.PolicyIndex); c.OK() && p != nil { // otherwise the proxy app refuses the upload
+			suffix := "-policy-" + strconv.Itoa(p.Index)
+			next = f.limited(next, path, a.Sysmeta["quota-bytes"+suffix], a.Sysmeta["quota-count"+suffix], p)
+		}
 	}
-	if !hasPolicyQuota(a.Sysmeta) {
-		return f.next.Serve(ctx, req)
+	return f.limited(next, path, bytes, a.Sysmeta["quota-count"], nil).Serve(ctx, req)
+}
+
+// limited returns next behind the stored quotas of an account. They are those of one policy, unless that is nil.
+func (f *filter) limited(next web.Handler, path swift.Path, bytes, count string, p *policy.Policy) web.Handler {
+	most := quota.Usage{Bytes: quota.Parse(bytes), Objects: quota.Parse(count)}
+	if !most.Limits() {
+		return next
 	}
-	index := info.Container(ctx, f.next, req, path.Account, path.Container).PolicyIndex
-	used, suffix := a.Policies[index], "-policy-"+strconv.Itoa(index)
-	if exceeds(a.Sysmeta["quota-bytes"+suffix], used.Bytes, size) || exceeds(a.Sysmeta["quota-count"+suffix], used.Objects, 1) {
-		return f.reject(ctx, req, "Upload exceeds policy quota.")
+	limit := quota.Limit{Key: path.Account, Max: most, Bucket: quota.BucketOf(path.Container), Objects: 1, MaxAge: maxAge, Refusal: "Upload exceeds quota."}
+	meter := quota.Meter{Proxy: f.proxy, Account: path.Account, ListingLimit: f.swift.Limits.AccountListingLimit}
+	prefix := "X-Account-"
+	if p != nil {
+		limit.Key, limit.Refusal = path.Account+"/"+p.Name, "Upload exceeds policy quota."
+		prefix = "X-Account-Storage-Policy-" + p.Name + "-"
 	}
-	return f.next.Serve(ctx, req)
+	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		meter.Client = req
+		limit.Measure = func(ctx context.Context, buckets []string) (quota.Usage, error) {
+			return meter.Totals(ctx, prefix, buckets)
+		}
+		return f.ledger.Upload(ctx, next, req, limit)
+	})
 }
 
 // hasPolicyQuota reports whether any policy has a quota. If none does, the container's policy
@@ -149,34 +192,3 @@ func hasPolicyQuota(sysmeta map[string]string) bool {
 	}
 	return false
 }
-
-// reject responds with 413, but only to a client that is authorized to write. That depends on
-// the container's ACL, so the rejection is deferred to the proxy's Authorize call.
-func (f *filter) reject(ctx context.Context, req *web.Request, message string) *web.Response {
-	if req.Authorize == nil {
-		return web.HTML(http.StatusRequestEntityTooLarge, message)
-	}
-	out, authorize := *req, req.Authorize
-	out.Authorize = func(ctx context.Context, r *web.Request) *web.Response {
-		if denial := authorize(ctx, r); denial != nil {
-			return denial
-		}
-		return web.HTML(http.StatusRequestEntityTooLarge, message)
-	}
-	return f.next.Serve(ctx, &out)
-}
-
-// exceeds reports whether used+more is over a stored quota. A non-numeric quota imposes no
-// limit.
-func exceeds(quota string, used, more int64) bool {
-	if quota = strings.TrimSpace(quota); !isDigits(quota) {
-		return false
-	}
-	limit, err := strconv.ParseInt(quota, 10, 64)
-	if err != nil {
-		limit = math.MaxInt64 // overflows int64
-	}
-	return more > limit-used
-}
-
-func isDigits(v string) bool { return v != "" && strings.Trim(v, "0123456789") == "" }

@@ -10,6 +10,7 @@ import (
 	"apus/impl/middleware/accountquotas"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/policy"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -26,7 +27,7 @@ func policies(t *testing.T) *policy.Set {
 
 func build(t *testing.T, next web.Handler) web.Handler {
 	t.Helper()
-	env := &middleware.Env{Swift: &config.Swift{Policies: policies(t)}, Info: middleware.NewCapabilities()}
+	env := &middleware.Env{Swift: &config.Swift{Policies: policies(t), Limits: swift.DefaultLimits()}, Info: middleware.NewCapabilities()}
 	f, err := accountquotas.New(env, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -43,14 +44,14 @@ func fakeAccount(t *testing.T, header ...string) web.Handler {
 	set := policies(t)
 	serve := func(req *web.Request) *web.Response {
 		switch req.Method + " " + req.Path {
-		case "HEAD /v1/a":
+		case "HEAD /v1/a", "GET /v1/a":
 			resp := filtertest.Response(204, "", append([]string{
 				"X-Account-Bytes-Used", "100", "X-Account-Object-Count", "5",
 				"X-Account-Storage-Policy-Unu-Bytes-Used", "60", "X-Account-Storage-Policy-Unu-Object-Count", "3",
 			}, header...)...)
 			info.SetAccount(t.Context(), req, "a", resp.Status, resp.Header, set)
 			return resp
-		case "HEAD /v1/a/c":
+		case "HEAD /v1/a/c", "HEAD /v1/a/c+segments":
 			return filtertest.Response(204, "", "X-Backend-Storage-Policy-Index", "7")
 		}
 		if req.Authorize != nil {
@@ -60,7 +61,7 @@ func fakeAccount(t *testing.T, header ...string) web.Handler {
 		}
 		return filtertest.Response(201, "stored")
 	}
-	return filtertest.NewNext(serve, serve, serve)
+	return web.HandlerFunc(func(_ filtertest.Context, req *web.Request) *web.Response { return serve(req) })
 }
 
 func TestUploads(t *testing.T) {
@@ -150,7 +151,6 @@ func TestSettingQuotas(t *testing.T) {
 		{"old form removed", []string{"X-Remove-Account-Meta-Quota-Bytes", "x"}, http.Header{sys + "Quota-Bytes": {""}}},
 		{"old form removed by an empty header", []string{"X-Remove-Account-Meta-Quota-Bytes", ""}, http.Header{sys + "Quota-Bytes": {""}}},
 		{"policy removed", []string{"X-Remove-Account-Quota-Bytes-Policy-gold", "x"}, http.Header{sys + "Quota-Bytes-Policy-0": {""}}},
-		{"unknown policy", []string{"X-Account-Quota-Bytes-Policy-other", "10"}, http.Header{}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, reseller := range []bool{true, false} {
@@ -158,7 +158,7 @@ func TestSettingQuotas(t *testing.T) {
 				req := filtertest.Request("POST", "/v1/a", tt.header...)
 				req.Reseller = reseller
 				got := filtertest.Do(build(t, next), req)
-				if !reseller && len(tt.want) > 0 {
+				if !reseller {
 					if got.Status != 403 || next.Last() != nil {
 						t.Errorf("status for a non-reseller: %d", got.Status)
 					}
@@ -192,6 +192,15 @@ func TestInvalidQuota(t *testing.T) {
 				t.Errorf("%s %s: %d", name, value, got.Status)
 			}
 		}
+	}
+}
+
+func TestQuotaOfUnknownPolicy(t *testing.T) {
+	filtertest.TrackBodies(t)
+	req := filtertest.Request("POST", "/v1/a", "X-Account-Quota-Bytes-Policy-Other", "10")
+	req.Reseller = true
+	if got := filtertest.Do(build(t, filtertest.NewNext()), req); got.Status != 400 {
+		t.Errorf("%d %q", got.Status, got.Body)
 	}
 }
 

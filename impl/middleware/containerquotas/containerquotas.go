@@ -3,20 +3,21 @@
 //
 // X-Container-Meta-Quota-Bytes and X-Container-Meta-Quota-Count must consist of digits, or the
 // PUT or POST that sets them fails with 400. An object PUT that would exceed them fails with
-// 413. Usage comes from cached container info, which may be a minute old. A body of unknown
-// length counts as zero bytes. Object versions count toward the byte quota.
+// 413. Versions and the parts of S3 multipart uploads count toward the byte quota. Package quota
+// describes how it is enforced.
 package containerquotas
 
 import (
+	"cmp"
 	"context"
-	"math"
 	"net/http"
 	"strconv"
-	"strings"
+	"time"
 
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/middleware"
+	"apus/impl/middleware/quota"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -26,79 +27,88 @@ const (
 	countHeader = "X-Container-Meta-Quota-Count"
 )
 
-type filter struct{ next web.Handler }
+// A container's GET or HEAD with WantTotalHeader set to true returns in TotalHeader the bytes that count toward its quota.
+const (
+	WantTotalHeader = "X-Container-Want-Total-Bytes"
+	TotalHeader     = "X-Container-Total-Bytes-Used"
+)
+
+// maxAge is how long a container's usage may be used to allow uploads.
+const maxAge = time.Second
+
+type filter struct {
+	next, proxy web.Handler
+	ledger      quota.Ledger
+}
 
 var _ middleware.Constructor = New
 
 // New builds the filter, which has no options.
 func New(env *middleware.Env, _ *config.Section) (web.Filter, error) {
 	env.Info.Register("container_quotas", map[string]any{})
-	return func(next web.Handler) web.Handler { return &filter{next} }, nil
+	return func(next web.Handler) web.Handler { return &filter{next: next, proxy: cmp.Or(env.Proxy, next)} }, nil
 }
 
 // Serve validates new quotas and enforces existing ones.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	_, path, ok := req.Swift()
+	isRead := req.Method == http.MethodGet || req.Method == http.MethodHead
 	switch {
 	case !ok || path.IsAccount():
 	case path.IsContainer() && (req.Method == http.MethodPut || req.Method == http.MethodPost):
-		if v := req.Header.Get(bytesHeader); v != "" && !isDigits(v) {
+		if !quota.Valid(req.Header.Get(bytesHeader)) {
 			return web.HTML(http.StatusBadRequest, "Invalid bytes quota.")
 		}
-		if v := req.Header.Get(countHeader); v != "" && !isDigits(v) {
+		if !quota.Valid(req.Header.Get(countHeader)) {
 			return web.HTML(http.StatusBadRequest, "Invalid count quota.")
 		}
+	case path.IsContainer() && isRead && config.Truth(req.Header.Get(WantTotalHeader)):
+		return f.withTotal(ctx, req, path)
 	case path.IsObject() && req.Method == http.MethodPut:
-		c := info.Container(ctx, f.next, req, path.Account, path.Container)
-		if c.OK() && exceeded(c, f.versionBytes(ctx, req, path, c)+max(0, req.ContentLength)) {
-			return reject(ctx, req, c)
+		next := f.limited(f.next, path, path.Container)
+		if bucket := quota.BucketOf(path.Container); bucket != path.Container {
+			next = f.limited(next, path, bucket)
 		}
+		return next.Serve(ctx, req)
 	}
 	return f.next.Serve(ctx, req)
 }
 
-// versionBytes returns the bytes used by a container's object versions, which are stored in a
-// separate container.
-func (f *filter) versionBytes(ctx context.Context, req *web.Request, path swift.Path, c *info.ContainerInfo) int64 {
-	versions := c.VersionsContainer()
-	if versions == "" || c.Meta["quota-bytes"] == "" {
-		return 0
+// withTotal serves the read of a container, and adds TotalHeader.
+func (f *filter) withTotal(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
+	resp := f.next.Serve(ctx, req)
+	if !resp.OK() {
+		return resp
 	}
-	return info.Container(ctx, f.next, req, path.Account, versions).Bytes
-}
-
-// exceeded reports whether another object of the given size would exceed a quota.
-func exceeded(c *info.ContainerInfo, size int64) bool {
-	if limit, ok := parseQuota(c.Meta["quota-bytes"]); ok && size > limit-c.Bytes {
-		return true
-	}
-	limit, ok := parseQuota(c.Meta["quota-count"])
-	return ok && c.ObjectCount >= limit
-}
-
-// reject returns 413 only to clients that may write the object. Others get the authorization
-// error, which does not reveal the quota.
-func reject(ctx context.Context, req *web.Request, c *info.ContainerInfo) *web.Response {
-	if req.Authorize != nil {
-		authReq := *req
-		authReq.ACL = c.WriteACL
-		if denial := authReq.Authorize(ctx, &authReq); denial != nil {
-			return denial
-		}
-	}
-	return web.HTML(http.StatusRequestEntityTooLarge, "Upload exceeds quota.")
-}
-
-func isDigits(v string) bool { return v != "" && strings.Trim(v, "0123456789") == "" }
-
-// parseQuota parses a stored quota. ok is false if it is missing or not a number.
-func parseQuota(v string) (n int64, ok bool) {
-	if !isDigits(v) {
-		return 0, false
-	}
-	n, err := strconv.ParseInt(v, 10, 64)
+	total, err := quota.Meter{Proxy: f.proxy, Client: req, Account: path.Account}.Bucket(ctx, path.Container)
 	if err != nil {
-		return math.MaxInt64, true // overflows int64: effectively unlimited
+		resp.Abandon()
+		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	return n, true
+	resp.Header.Set(TotalHeader, strconv.FormatInt(total.Bytes, 10))
+	return resp
+}
+
+// limited returns next behind the quotas of a container, for the upload of one of its objects or parts to path.
+func (f *filter) limited(next web.Handler, path swift.Path, container string) web.Handler {
+	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+		c := info.Container(ctx, f.next, req, path.Account, container)
+		isPart := container != path.Container
+		if isPart && c.Status >= http.StatusInternalServerError { // the proxy app would look up only the container of the parts
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		most := quota.Usage{Bytes: quota.Parse(c.Meta["quota-bytes"]), Objects: quota.Parse(c.Meta["quota-count"])}
+		if !c.OK() || !most.Limits() {
+			return next.Serve(ctx, req)
+		}
+		meter := quota.Meter{Proxy: f.proxy, Client: req, Account: path.Account}
+		limit := quota.Limit{
+			Key: path.Account + "/" + container, Max: most, Bucket: container, Objects: 1, MaxAge: maxAge, Refusal: "Upload exceeds quota.",
+			Measure: func(ctx context.Context, _ []string) (quota.Usage, error) { return meter.Bucket(ctx, container) },
+		}
+		if isPart {
+			limit.Objects = 0
+		}
+		return f.ledger.Upload(ctx, next, req, limit)
+	})
 }

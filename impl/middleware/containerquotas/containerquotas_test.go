@@ -1,6 +1,7 @@
 package containerquotas_test
 
 import (
+	"slices"
 	"testing"
 
 	"apus/impl/middleware/containerquotas"
@@ -19,7 +20,7 @@ func fakeProxy(header ...string) *filtertest.Next {
 		}
 		return filtertest.Response(201, "stored")
 	}
-	return filtertest.NewNext(respond, respond, respond, respond)
+	return filtertest.NewNext(slices.Repeat([]func(*web.Request) *web.Response{respond}, 5)...)
 }
 
 func build(t *testing.T, next web.Handler) web.Handler {

@@ -14,6 +14,7 @@ import (
 	"apus/impl/middleware/s3api/document"
 	"apus/impl/middleware/s3api/lock"
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/queue/multipart"
 	"apus/impl/swift"
 	"apus/impl/swift/notification"
 	"apus/impl/swift/objectlock"
@@ -30,7 +31,7 @@ const (
 	// partsSysmeta holds the suffix of that container's name. A multipart object stores it
 	// too, in objectPartsSysmeta.
 	partsSysmeta       = "X-Container-Sysmeta-S3api-Parts"
-	partsKey           = "s3api-parts"
+	partsKey           = multipart.LockedSuffixKey
 	objectPartsSysmeta = objectSysmeta + "Parts"
 	retentionMeta      = objectlock.RetentionHeader
 	holdMeta           = objectlock.HoldHeader

@@ -78,6 +78,8 @@ const (
 	// ContainerSuffix follows the bucket's name in the name of a parts container. With object
 	// lock, a further suffix follows it.
 	ContainerSuffix = "+segments"
+	// LockedSuffixKey is the key of that further suffix in the bucket's cached sysmeta.
+	LockedSuffixKey = "s3api-parts"
 
 	// IDSysmeta holds, on a manifest, the id of the upload that created it.
 	IDSysmeta = "X-Object-Sysmeta-S3api-Upload-Id"
