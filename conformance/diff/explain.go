@@ -149,12 +149,26 @@ func KnownDifferences() []KnownDifference {
 			func(r *Request, d Difference, a, b *Response) bool {
 				return d.Field == "status" && r.Method == "GET" && r.has("Range") && r.has("If-Range") && a.Status == 200 && (b.Status == 206 || b.Status == 416)
 			}},
-		{"quota-of-versions", "the size of a container's versions is read from the cache and can be stale; Python Swift caches it " +
-			"before a quota is set, apus only once there is one",
-			func(r *Request, d Difference, a, b *Response) bool {
-				// Requests of the versions theme, the only theme that combines symlinks with
-				// quotas.
-				return d.Field == "status" && (r.Feature == "versions" || r.Feature == "symlink") && a.Status == 413 && a.Body == "Upload exceeds quota." && b.Status != 413
+		{"present-usage", "quotas count the present usage, and bodies of unknown length; Python Swift uses what it has cached, and counts those as empty",
+			func(_ *Request, d Difference, a, b *Response) bool {
+				exceeds := func(r *Response) bool { return r.Status == 413 && strings.HasPrefix(r.Body, "Upload exceeds") }
+				return d.Field == "status" && exceeds(a) && b.Status != 413
+			}},
+		{"unknown-quota", "a quota of an unknown storage policy is refused; Python Swift ignores it",
+			func(_ *Request, _ Difference, a, _ *Response) bool {
+				return a.Status == 400 && strings.HasPrefix(a.Body, "A header X-Account-Quota-* names no quota.")
+			}},
+		{"two-kinds-of-versioning", "a container with object versioning cannot get an archive; Python Swift stores both settings",
+			func(_ *Request, _ Difference, a, _ *Response) bool {
+				return a.Status == 400 && strings.HasPrefix(a.Body, "A container that has had X-Versions-Enabled")
+			}},
+		{"write-conditions", "If-Match on a write is evaluated, and a condition that cannot be is refused; Python Swift ignores both",
+			func(r *Request, d Difference, a, _ *Response) bool {
+				if a.Status == 400 && strings.HasPrefix(a.Body, "This request cannot have the condition") {
+					return true
+				}
+				replaces := r.Method == "DELETE" || r.Method == "PUT" && !r.has("X-Copy-From")
+				return replaces && r.has("If-Match") && d.Field == "status" && (a.Status == 404 || a.Status == 412)
 			}},
 		{"legacy-version-id", "PUT and DELETE with a version-id are rejected in containers with legacy versioning; Python Swift overwrites or " +
 			"deletes the object if it exists, regardless of its version",

@@ -49,3 +49,22 @@ func authorizeFirst(filters []config.Part) (ordered []config.Part, moved []strin
 	}
 	return slices.Concat(ordered, early, filters[end:]), moved
 }
+
+// apiCheckIndex returns the index of the filter before which package apicheck checks requests: the first that needs the
+// authorizer. It returns -1 for a pipeline without gatekeeper, which serves no clients.
+func apiCheckIndex(filters []config.Part) int {
+	if indexOf(filters, "gatekeeper") < 0 {
+		return -1
+	}
+	return slices.IndexFunc(filters, needsAuthorizer)
+}
+
+// copyBeforeQuotas moves copy ahead of the quota filters, which would otherwise not see the size of a copy.
+func copyBeforeQuotas(filters []config.Part) []config.Part {
+	at := indexOf(filters, "copy")
+	first := slices.IndexFunc(filters, func(f config.Part) bool { return f.Use == "account_quotas" || f.Use == "container_quotas" })
+	if first < 0 || at < first {
+		return filters
+	}
+	return slices.Concat(filters[:first], filters[at:at+1], filters[first:at], filters[at+1:])
+}

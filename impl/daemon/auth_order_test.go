@@ -47,6 +47,24 @@ func TestAuthorizeFirst(t *testing.T) {
 	}
 }
 
+func TestCopyPrecedesQuotas(t *testing.T) {
+	for given, want := range map[string]string{
+		"tempauth copy container_quotas slo":                "tempauth copy container_quotas slo",
+		"tempauth account_quotas slo":                       "tempauth account_quotas slo",
+		"tempauth account_quotas container_quotas copy slo": "tempauth copy account_quotas container_quotas slo",
+	} {
+		var filters []config.Part
+		for use := range strings.FieldsSeq(given) {
+			filters = append(filters, config.Part{Name: use, Use: use})
+		}
+		var got []string
+		for _, f := range copyBeforeQuotas(filters) {
+			got = append(got, f.Use)
+		}
+		require.Equal(t, want, strings.Join(got, " "))
+	}
+}
+
 // wrapStore returns a pipeline of the named filters around a fake proxy.
 func wrapStore(t *testing.T, uses []string, clock host.Clock, store web.Handler) web.Handler {
 	file, err := config.Parse(`[filter:all]

@@ -97,3 +97,52 @@ func TestUnavailableNamesItsCause(t *testing.T) {
 		expect("GET", "node-down", "Storage nodes did not respond")
 	})
 }
+
+// The proxy of a trial has only the mandatory filters.
+func TestMissingFeaturesAreRefused(t *testing.T) {
+	trial.Run(t, 3, nil, func(t *testing.T, c *trial.Cluster) {
+		c.Must("PUT", "/v1/a/c", "")
+		c.Must("PUT", "/v1/a/c/o", "body")
+		for _, tt := range []struct {
+			request, header string
+			status          int
+			remedy          string
+		}{
+			{"PUT /c2", "X-Versions-Location: old", 412, "allow_versioned_writes"},
+			{"POST /c", "X-History-Location: old", 412, "allow_versioned_writes"},
+			{"POST /c", "X-Versions-Enabled: true", 400, "allow_object_versioning"},
+			{"GET /c?versions", "", 400, "allow_object_versioning"},
+			{"DELETE /c/o?version-id=1700000000.00000", "", 400, "allow_object_versioning"},
+			{"PUT /c/o", "X-Symlink-Target: c/p", 400, "symlink"},
+			{"PUT /c/o?multipart-manifest=put", "", 400, "slo"},
+			{"DELETE /c/o?multipart-manifest=delete", "", 400, "slo"},
+			{"GET /c/o?part-number=1", "", 400, "slo"},
+			{"PUT /c/o?extract-archive=tar", "", 400, "bulk"},
+			{"DELETE ?bulk-delete", "", 400, "bulk"},
+			{"POST /c", "X-Container-Meta-Quota-Bytes: 1", 400, "container_quotas"},
+			{"POST ", "X-Account-Quota-Count-Policy-Gold: 1", 400, "account_quotas"},
+			{"POST /c", "X-Container-Meta-Web-Index: index.html", 400, "staticweb"},
+			{"POST /c", "X-Container-Rfc-Compliant-Etags: true", 400, "etag_quoter"},
+			{"POST ", `X-Account-Access-Control: {"admin":["a"]}`, 400, "tempauth"},
+
+			// These need no filter.
+			{"POST /c", "X-Versions-Location: ", 204, ""},
+			{"POST /c", "X-Versions-Enabled: false", 204, ""},
+			{"POST /c", "X-Remove-Container-Meta-Quota-Bytes: x", 204, ""},
+			{"POST /c", "X-Container-Meta-Temp-Url-Key: secret", 204, ""},
+			{"POST ", "X-Account-Access-Control: {}", 204, ""},
+			{"GET /c/o?multipart-manifest=get&symlink=get&version-id=null", "", 200, "body"},
+			{"PUT /c/copy", "X-Copy-From: c/o", 201, ""},
+		} {
+			method, path, _ := strings.Cut(tt.request, " ")
+			var header []string
+			if tt.header != "" {
+				header = strings.SplitN(tt.header, ": ", 2)
+			}
+			got := c.Do(method, "/v1/a"+path, "", header...)
+			require.Equal(t, tt.status, got.Status, "%s %s", tt.request, tt.header)
+			require.Contains(t, got.Body, tt.remedy, "%s %s", tt.request, tt.header)
+		}
+		require.Equal(t, http.StatusNotFound, c.Do("HEAD", "/v1/a/c2", "").Status)
+	})
+}

@@ -17,6 +17,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/middleware"
 	"apus/impl/middleware/all"
+	"apus/impl/middleware/apicheck"
 	"apus/impl/middleware/events"
 	"apus/impl/object"
 	"apus/impl/proxy"
@@ -344,12 +345,13 @@ func wrap(p *buildEnv, env *middleware.Env, filters []config.Part, inner web.Han
 		p.log.Warn("filters that depend on authorization run after the auth filters; list them there in the pipeline",
 			"filters", strings.Join(moved, " "))
 	}
+	filters = copyBeforeQuotas(filters)
 	var uses []string
 	for _, f := range filters {
 		uses = append(uses, f.Use)
 	}
 	p.advice = append(p.advice, pipelineAdvice(p.conf.Path, uses)...)
-	handler := inner
+	handler, checkAt := inner, apiCheckIndex(filters)
 	for i, f := range slices.Backward(filters) {
 		own := *env
 		own.Before, own.After = uses[:i], uses[i+1:]
@@ -363,6 +365,9 @@ func wrap(p *buildEnv, env *middleware.Env, filters []config.Part, inner web.Han
 			handler = p.between(p.host, p.kind, handler)
 		}
 		handler = filter(handler)
+		if i == checkAt {
+			handler = apicheck.New(env.Info)(handler)
+		}
 	}
 	return handler, nil
 }

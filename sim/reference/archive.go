@@ -8,9 +8,17 @@ func (x *execution) archiveCurrent(s Settings) {
 	if s.Archive == "" {
 		return
 	}
-	if v, ok := x.object(newest, x.Key); ok {
+	if v, ok := x.object(newest, x.Key); ok && !x.refusedBeforeArchiving(v) {
 		x.archive(v)
 	}
+}
+
+// refusedBeforeArchiving reports whether a strong policy finds the write's condition false for the object that it would archive.
+func (x *execution) refusedBeforeArchiving(v Version) bool {
+	if !x.Strong {
+		return false
+	}
+	return x.IfNoneMatch == "*" || x.IfMatch != "" && !x.etagMatches(v, x.IfMatch)
 }
 
 // archive stores a version under its timestamp, unless the archive has it already.

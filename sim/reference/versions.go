@@ -54,6 +54,9 @@ func observes(r *Record) bool {
 		return r.SentID == "" && (got.OK() || got.Status == http.StatusNotFound && r.User == Owner && !(r.Swift && r.VersionID == Null))
 	case Put, Copy, Complete, Delete, Restore, Post, PutTags:
 		deletes := r.Swift && r.Kind == Delete && got.Status == http.StatusNotFound
+		if deletes && r.conditional() { // it has left no tombstone
+			return false
+		}
 		return r.Effect != Discarded && !r.Corrupt && (got.OK() || got.Indefinite() || deletes)
 	}
 	return false

@@ -257,7 +257,7 @@ func (x *execution) checkCondition(s Settings) (Result, bool) {
 		return failed, !exists || !x.etagMatches(v, x.IfNoneMatch)
 	case exists:
 		return failed, x.etagMatches(v, x.IfMatch)
-	case x.Kind != Delete:
+	case x.Kind != Delete, x.Swift:
 		return notFound(), false
 	case (v.Marker || (k.unfinished() || s.Versioning != "" && (x.stale && !x.Strong || x.Health == Degraded)) && x.maybe()) && x.IfMatch != "*": // the listing may show a marker that is gone
 		return failed, false
@@ -390,6 +390,9 @@ func (x *execution) delete() Result {
 		r = x.deletionStatus(ok && !x.expired(v))
 	}
 	if x.Swift && s.Versioning == Suspended {
+		if refusal, ok := x.checkCondition(s); !ok {
+			return refusal
+		}
 		x.removeCurrent()
 		return r
 	}

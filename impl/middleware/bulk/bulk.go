@@ -21,8 +21,7 @@
 //     Files are stored before the checksum that covers them is verified, so those of the damaged
 //     bzip2 block, or of the whole gzip stream, may have been stored with wrong content or names.
 //     Upload an intact archive to replace them.
-//   - Quotas check each file of an extracted archive against the cached usage, so the archive as a
-//     whole can exceed them.
+//   - A request with a precondition, such as If-None-Match, gets 400. Swift ignores it.
 package bulk
 
 import (
@@ -84,15 +83,22 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 // Serve handles bulk requests and passes all others on.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	query := req.Query()
+	extracts := req.Method == http.MethodPut && query.Has("extract-archive")
+	deletes := (req.Method == http.MethodPost || req.Method == http.MethodDelete) && query.Has("bulk-delete")
+	for _, name := range web.ConditionHeaders {
+		if (extracts || deletes) && req.Header[name] != nil {
+			return web.Plain(http.StatusBadRequest, "This request cannot have the condition %s. Send one request for each object.", name)
+		}
+	}
 	switch {
-	case req.Method == http.MethodPut && query.Has("extract-archive"):
+	case extracts:
 		kind := strings.Trim(strings.ToLower(query.Get("extract-archive")), ".")
 		open, ok := archives[kind]
 		if !ok {
 			return web.HTML(http.StatusBadRequest, "Unsupported archive format")
 		}
 		return f.extract(ctx, req, open)
-	case (req.Method == http.MethodPost || req.Method == http.MethodDelete) && query.Has("bulk-delete"):
+	case deletes:
 		return f.delete(ctx, req)
 	}
 	return f.next.Serve(ctx, req)

@@ -120,13 +120,13 @@ func (g *generator) addCondition(op *ref.Op) {
 		if op.Swift && op.Kind != ref.Put {
 			return
 		}
-		if op.Swift || exists == g.oneIn(4) {
+		if !g.hasIfMatch(op) || exists == g.oneIn(4) {
 			op.IfNoneMatch = "*"
 		} else {
 			op.IfMatch = g.someETag(op.Key)
 		}
 	case ref.Delete:
-		if !op.Swift {
+		if g.hasIfMatch(op) {
 			op.IfMatch = g.someETag(op.Key)
 		}
 	case ref.DeleteMany:
@@ -134,6 +134,11 @@ func (g *generator) addCondition(op *ref.Op) {
 			g.addCondition(&op.Batch[i])
 		}
 	}
+}
+
+// hasIfMatch reports whether the model has rules for If-Match on a write. For the Swift API, it has them in strong policies.
+func (g *generator) hasIfMatch(op *ref.Op) bool {
+	return !op.Swift || g.cfg.Strong && !g.has(largeObjects) && !g.has(symlinks)
 }
 
 func (g *generator) list() ref.Op {

@@ -5,6 +5,9 @@ import (
 	"net/http"
 	"strings"
 
+	"apus/impl/client/info"
+	"apus/impl/config"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -18,10 +21,14 @@ const (
 )
 
 // serveContainer translates the versioning setting between its public headers and sysmeta.
-func (f *filter) serveContainer(ctx context.Context, client *web.Request) *web.Response {
+// Unless the mode is Allowed, package apicheck lets clients only remove it.
+func (f *filter) serveContainer(ctx context.Context, client *web.Request, path swift.Path) *web.Response {
 	req := *client
 	req.Header = client.Header.Clone()
-	if errResp := translate(req.Header, f.mode == Allowed || !isWrite(req.Method)); errResp != nil {
+	if errResp := translate(req.Header); errResp != nil {
+		return errResp
+	}
+	if errResp := f.refuseSecondKind(ctx, &req, path); errResp != nil {
 		return errResp
 	}
 	resp := f.next.Serve(ctx, &req)
@@ -35,11 +42,29 @@ func (f *filter) serveContainer(ctx context.Context, client *web.Request) *web.R
 	return resp
 }
 
-func isWrite(method string) bool { return method == http.MethodPut || method == http.MethodPost }
+// refuseSecondKind returns an error response if a request would give an archive to a container with object versioning. The
+// archive cannot hold the links to its versions, so that no object could be overwritten any more.
+func (f *filter) refuseSecondKind(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
+	sets := req.Method == http.MethodPut || req.Method == http.MethodPost
+	if !sets || req.Header.Get(locationSysmeta) == "" {
+		return nil
+	}
+	if denial := info.AuthorizeWrite(ctx, f.next, req); denial != nil {
+		return denial
+	}
+	have := info.Container(ctx, f.next, req, path.Account, path.Container)
+	if have.Status >= http.StatusInternalServerError {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	if have.VersionsContainer() != "" || config.Truth(req.Header.Get("X-Versions-Enabled")) {
+		return web.Plain(http.StatusBadRequest, "A container that has had X-Versions-Enabled cannot have X-Versions-Location or X-History-Location.")
+	}
+	return nil
+}
 
 // translate converts the client's headers to sysmeta. It returns an error response if they are
 // invalid.
-func translate(h http.Header, allowed bool) *web.Response {
+func translate(h http.Header) *web.Response {
 	_, stack := h[stackHeader]
 	_, history := h[historyHeader]
 	if stack && history {
@@ -61,8 +86,6 @@ func translate(h http.Header, allowed bool) *web.Response {
 	case (stack || history) && location == "":
 		remove = true
 	case !stack && !history:
-	case !allowed:
-		return web.Plain(http.StatusPreconditionFailed, "Versioned Writes is disabled")
 	case strings.Contains(location, "/"):
 		return web.HTML(http.StatusPreconditionFailed, "Container name cannot contain slashes")
 	default:

@@ -77,7 +77,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	case !ok || path.IsAccount():
 	case path.IsContainer():
 		if f.mode != ByContainer {
-			return f.serveContainer(ctx, req)
+			return f.serveContainer(ctx, req, path)
 		}
 	case req.Method == http.MethodPut || req.Method == http.MethodDelete:
 		return f.serveObject(ctx, req, version, path)

@@ -401,16 +401,16 @@ func TestLargeObjectsKeepTheirSize(t *testing.T) {
 
 func TestAllowVersionedWritesOption(t *testing.T) {
 	for _, tt := range []struct {
-		options          string
-		sysmeta, old     bool // container has the setting
-		archived, posted int
+		options      string
+		sysmeta, old bool // container has the setting
+		archived     int
 	}{
-		{"", true, false, 0, 201},
-		{"", false, true, 1, 201},
-		{"allow_versioned_writes = true", true, false, 1, 201},
-		{"allow_versioned_writes = true", false, true, 1, 201},
-		{"allow_versioned_writes = false", true, false, 0, 412},
-		{"allow_versioned_writes = false", false, true, 0, 412},
+		{"", true, false, 0},
+		{"", false, true, 1},
+		{"allow_versioned_writes = true", true, false, 1},
+		{"allow_versioned_writes = true", false, true, 1},
+		{"allow_versioned_writes = false", true, false, 0},
+		{"allow_versioned_writes = false", false, true, 0},
 	} {
 		t.Run(tt.options, func(t *testing.T) {
 			w := newFixture(t, "")
@@ -427,7 +427,6 @@ func TestAllowVersionedWritesOption(t *testing.T) {
 			if got := len(w.Names("arch")); got != tt.archived {
 				t.Errorf("%d are archived", got)
 			}
-			w.do(tt.posted, "POST", "c", "", "X-Versions-Location", "other")
 			_, listed := env.Info.Public()["versioned_writes"]
 			if listed != strings.Contains(tt.options, "true") {
 				t.Error("/info is wrong")

@@ -1,6 +1,7 @@
 package legacy
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -71,6 +72,10 @@ func (w *write) archiveCurrent(ctx context.Context) *web.Response {
 	if errResp := translateError(current); errResp != nil {
 		return errResp
 	}
+	if w.strong && w.failsCondition(current.Header) { // a later DELETE would restore the copy, and so delete nothing
+		current.Abandon()
+		return web.NewResponse(http.StatusPreconditionFailed)
+	}
 	at, ok := archive.WriteTime(current.Header, "X-Timestamp")
 	if !ok || w.keepParts(ctx, current.Header) != nil {
 		current.Abandon()
@@ -83,6 +88,19 @@ func (w *write) archiveCurrent(ctx context.Context) *web.Response {
 	stored.Discard()
 	w.dropQuery()
 	return nil
+}
+
+// failsCondition reports whether the write's condition is certainly false for the object with the header h. The proxy app
+// evaluates it again when the write commits.
+func (w *write) failsCondition(h http.Header) bool {
+	asked := w.req.Header
+	if w.req.Method == http.MethodPut && web.MatchesAny(cmp.Or(asked.Get(swift.BackendIfNoneMatch), asked.Get("If-None-Match")), []string{"*"}) {
+		return true
+	}
+	resolved, _ := web.ResolveEtagIsAt(w.req, h)
+	etags := []string{web.BareETag(h.Get("Etag")), web.BareETag(resolved), h.Get("X-Symlink-Target-Etag")}
+	list := asked.Get(swift.BackendIfMatch)
+	return list != "" && !web.MatchesAny(list, etags)
 }
 
 // keepParts marks the S3 multipart upload of an object that is being archived, so that the
