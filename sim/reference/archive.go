@@ -21,12 +21,17 @@ func (x *execution) refusedBeforeArchiving(v Version) bool {
 	return x.IfNoneMatch == "*" || x.IfMatch != "" && !x.etagMatches(v, x.IfMatch)
 }
 
-// archive stores a version under its timestamp, unless the archive has it already.
+// archive stores a version under its timestamp, unless the archive has it already. Timestamps follow the steps,
+// except in a strong policy: there a write that has begun first may commit second, and gets the later one.
 func (x *execution) archive(v Version) {
 	x.commit(func(b *Bucket) {
 		k := b.Keys[x.Key]
-		if i, found := slices.BinarySearchFunc(k.Archive, v.modified(), func(o Version, step int) int { return o.modified() - step }); !found {
-			k.Archive = slices.Insert(slices.Clone(k.Archive), i, v)
+		if slices.ContainsFunc(k.Archive, func(o Version) bool { return o.modified() == v.modified() }) {
+			return
+		}
+		k.Archive = append(slices.Clone(k.Archive), v)
+		if !x.Strong {
+			slices.SortFunc(k.Archive, func(a, b Version) int { return a.modified() - b.modified() })
 		}
 		b.setKey(x.Key, k)
 	})
