@@ -65,11 +65,15 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	case path.IsContainer() && isRead && config.Truth(req.Header.Get(WantTotalHeader)):
 		return f.withTotal(ctx, req, path)
 	case path.IsObject() && req.Method == http.MethodPut:
-		next := f.limited(f.next, path, path.Container)
-		if bucket := quota.BucketOf(path.Container); bucket != path.Container {
-			next = f.limited(next, path, bucket)
+		bucket := quota.BucketOf(path.Container)
+		if bucket == path.Container {
+			return f.upload(ctx, f.next, req, bucket)
 		}
-		return next.Serve(ctx, req)
+		// The container of the parts may have quotas of its own.
+		toParts := func(ctx context.Context, req *web.Request) *web.Response {
+			return f.upload(ctx, f.next, req, path.Container)
+		}
+		return f.upload(ctx, web.HandlerFunc(toParts), req, bucket)
 	}
 	return f.next.Serve(ctx, req)
 }
@@ -89,26 +93,25 @@ func (f *filter) withTotal(ctx context.Context, req *web.Request, path swift.Pat
 	return resp
 }
 
-// limited returns next behind the quotas of a container, for the upload of one of its objects or parts to path.
-func (f *filter) limited(next web.Handler, path swift.Path, container string) web.Handler {
-	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
-		c := info.Container(ctx, f.next, req, path.Account, container)
-		isPart := container != path.Container
-		if isPart && c.Status >= http.StatusInternalServerError { // the proxy app would look up only the container of the parts
-			return web.NewResponse(http.StatusServiceUnavailable)
-		}
-		most := quota.Usage{Bytes: quota.Parse(c.Meta["quota-bytes"]), Objects: quota.Parse(c.Meta["quota-count"])}
-		if !c.OK() || !most.Limits() {
-			return next.Serve(ctx, req)
-		}
-		meter := quota.Meter{Proxy: f.proxy, Client: req, Account: path.Account}
-		limit := quota.Limit{
-			Key: path.Account + "/" + container, Max: most, Bucket: container, Objects: 1, MaxAge: maxAge, Refusal: "Upload exceeds quota.",
-			Measure: func(ctx context.Context, _ []string) (quota.Usage, error) { return meter.Bucket(ctx, container) },
-		}
-		if isPart {
-			limit.Objects = 0
-		}
-		return f.ledger.Upload(ctx, next, req, limit)
-	})
+// upload passes the PUT of a container's object or part on to next, within that container's quotas.
+func (f *filter) upload(ctx context.Context, next web.Handler, req *web.Request, container string) *web.Response {
+	_, path, _ := req.Swift()
+	c := info.Container(ctx, f.next, req, path.Account, container)
+	isPart := container != path.Container
+	if isPart && c.Status >= http.StatusInternalServerError { // the proxy app would look up only the container of the parts
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	most := quota.Usage{Bytes: quota.Parse(c.Meta["quota-bytes"]), Objects: quota.Parse(c.Meta["quota-count"])}
+	if !c.OK() || !most.Limits() {
+		return next.Serve(ctx, req)
+	}
+	meter := quota.Meter{Proxy: f.proxy, Client: req, Account: path.Account}
+	limit := quota.Limit{
+		Key: path.Account + "/" + container, Max: most, Bucket: container, Objects: 1, MaxAge: maxAge, Refusal: "Upload exceeds quota.",
+		Measure: func(ctx context.Context, _ []string) (quota.Usage, error) { return meter.Bucket(ctx, container) },
+	}
+	if isPart {
+		limit.Objects = 0
+	}
+	return f.ledger.Upload(ctx, next, req, limit)
 }

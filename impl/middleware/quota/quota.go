@@ -41,8 +41,11 @@ func Valid(value string) bool { return strings.Trim(value, "0123456789") == "" }
 // Parse returns a stored quota. One that is not a number, or is too large for one, is Unlimited.
 func Parse(value string) int64 {
 	value = strings.TrimSpace(value)
+	if value == "" || !Valid(value) {
+		return Unlimited
+	}
 	n, err := strconv.ParseInt(value, 10, 64)
-	if err != nil || !Valid(value) {
+	if err != nil {
 		return Unlimited
 	}
 	return n
