@@ -30,6 +30,7 @@ var ignoredOptions = map[string]struct {
 
 	"daemonize":           {off: "true", reason: "use --once for a single pass"},
 	"db_query_logging":    {off: "false", reason: "queries are not logged"},
+	"ec_head_node_count":  {reason: "request_node_count limits the nodes that a HEAD asks"},
 	"ionice_class":        {reason: "set IOSchedulingClass of the service"},
 	"ionice_priority":     {reason: "set IOSchedulingPriority of the service"},
 	"log_custom_handlers": {reason: "Python functions cannot be loaded"},
