@@ -36,6 +36,9 @@ import (
 //go:embed plugin.py
 var plugin string
 
+//go:embed anycrc.py
+var anycrc string
+
 type options struct {
 	upstream, auth, suite, python, junit string
 	keystone, aioOptions                 string
@@ -140,6 +143,7 @@ func prepare(dir, conf string) error {
 	for name, content := range map[string]string{
 		"test.conf":                      conf,
 		"site/apus_functional_plugin.py": plugin,
+		"site/fallback/anycrc.py":        anycrc,
 		// The swift library looks up its own version.
 		"site/swift.egg-info/PKG-INFO": "Metadata-Version: 1.1\nName: swift\nVersion: 99.0.0\n",
 	} {
@@ -161,7 +165,7 @@ type result struct{ outcome, id, reason string }
 func pytest(ctx context.Context, dir string, o options, selected []string) ([]result, error) {
 	args := append([]string{
 		"-m", "pytest", "-p", "apus_functional_plugin", "-p", "no:cacheprovider", "-o", "addopts=",
-		"-o", "python_files=test*.py", "-q", "--tb=short",
+		"-o", "python_files=test*.py", "-q", "--tb=short", "--continue-on-collection-errors",
 	}, selected...)
 	if o.junit != "" {
 		path, err := filepath.Abs(o.junit)

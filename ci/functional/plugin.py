@@ -3,12 +3,17 @@
 When a test finishes, writes a line to the descriptor APUS_RESULTS_FD: outcome
 (passed, failed or skipped), ID and reason, separated by tabs. The outcome is the
 worst among the test's setup, sub-tests and teardown.
+A file that cannot be imported counts as one failed test.
 APUS_TEST_LIMIT is the timeout in seconds.
 """
 import os
 import signal
+import sys
 
 import pytest
+
+# Last in the path, so that an installed package takes precedence.
+sys.path.append(os.path.join(os.path.dirname(__file__), 'fallback'))
 
 _RESULTS = os.fdopen(int(os.environ['APUS_RESULTS_FD']), 'w', buffering=1)
 _LIMIT = float(os.environ['APUS_TEST_LIMIT'])
@@ -41,6 +46,12 @@ def _reason(report):
     else:
         text = str(report.longrepr or '')
     return ' '.join(text.split())[:300]
+
+
+def pytest_collectreport(report):
+    if report.failed:
+        error = str(report.longrepr).strip().splitlines()[-1]
+        _RESULTS.write('failed\t%s\t%s\n' % (report.nodeid, error.removeprefix('E').strip()))
 
 
 def pytest_runtest_logreport(report):
