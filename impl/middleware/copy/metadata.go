@@ -79,7 +79,11 @@ func dropManifest(h http.Header) {
 	delete(h, "X-Object-Sysmeta-Slo-Etag")
 	delete(h, "X-Object-Sysmeta-Slo-Size")
 	delete(h, web.ForeignLinkHeader)
-	// S3 conditions would be evaluated against the ETag of the multipart upload.
+}
+
+// dropMultipartETag removes the ETag of an S3 multipart upload from a copy whose listing does not show it. S3 clients would
+// otherwise get one ETag from reads and conditions, and another from listings.
+func dropMultipartETag(h http.Header) {
 	delete(h, sysmetaPrefix+"S3api-Etag")
 	delete(h, sysmetaPrefix+"Swift3-Etag")
 }

@@ -142,6 +142,9 @@ func (t *task) put(src *web.Response) *web.Request {
 	if !static || !asStored || t.from != t.to { // the id gives readers of the key access to the upload's parts
 		p.Header.Del(sysmetaPrefix + "S3api-Upload-Id")
 	}
+	if static && p.Header.Get(overridePrefix+"Etag") == "" {
+		dropMultipartETag(p.Header)
+	}
 	if static && !asStored {
 		dropManifest(p.Header)
 	}
