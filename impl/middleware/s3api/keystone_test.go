@@ -119,9 +119,10 @@ func TestKeystoneOwnersAreStoredByNameAndID(t *testing.T) {
 		stored := `{"Owner":"acme:alice","OwnerID":"ID","Grant":[{"Permission":"FULL_CONTROL","Grantee":"acme:alice","GranteeID":"ID"}]}`
 		stored = strings.ReplaceAll(stored, `"ID"`, `"`+c.alice.ids()+`"`)
 		require.Equal(t, stored, c.bucketACL(""))
-		for _, path := range []string{"/bucket?acl", "/bucket/o?acl", "/bucket", "/"} {
+		for _, path := range []string{"/bucket?acl", "/bucket/o?acl", "/"} {
 			require.Contains(t, c.ok("GET", path, "").Body, "<Owner><ID>acme:alice</ID><DisplayName>acme:alice</DisplayName></Owner>", path)
 		}
+		require.Contains(t, c.ok("GET", "/bucket", "").Body, "<Owner><ID>acme:alice</ID></Owner>")
 		c.ok("PUT", "/bucket?acl", c.ok("GET", "/bucket?acl", "").Body)
 		require.Equal(t, stored, c.bucketACL(""))
 		for _, owner := range []string{"acme:alice", c.alice.ids()} {

@@ -169,13 +169,15 @@ func (h *listingHandler) contents(p *page, withOwner bool) (out []content) {
 		}
 		one := content{Key: p.encode(row.Name), LastModified: h.call.dates.xmlTime(row.LastModified), ETag: row.etag(), Size: row.Bytes, StorageClass: standardClass}
 		if withOwner {
-			self := h.call.requester().xmlUser()
-			one.Owner = &self
+			one.Owner = new(h.listedOwner())
 		}
 		out = append(out, one)
 	}
 	return out
 }
+
+// listedOwner returns the owner of a listed object or version. As at Amazon and in Python Swift, it has no DisplayName.
+func (h *listingHandler) listedOwner() user { return user{ID: h.call.requester().xmlUser().ID} }
 
 // etag returns the S3 ETag of a row: that of the multipart upload, one with the suffix "-N"
 // for other large objects, or the hash.
@@ -340,7 +342,7 @@ func (h *listingHandler) versions(p *page) (out []version) {
 		}
 		v := version{
 			XMLName: xml.Name{Space: namespace, Local: "DeleteMarker"}, Key: p.encode(row.Name), VersionID: versionID(row.VersionID),
-			IsLatest: row.IsLatest || !versioned, LastModified: h.call.dates.xmlTime(row.LastModified), Owner: h.call.requester().xmlUser(),
+			IsLatest: row.IsLatest || !versioned, LastModified: h.call.dates.xmlTime(row.LastModified), Owner: h.listedOwner(),
 		}
 		if row.ContentType != archive.DeleteMarker {
 			v.XMLName.Local, v.ETag, v.Size, v.StorageClass = "Version", row.etag(), &row.Bytes, standardClass

@@ -13,7 +13,7 @@ import (
 
 type user struct {
 	ID          string `xml:"ID"`
-	DisplayName string `xml:"DisplayName"`
+	DisplayName string `xml:"DisplayName,omitempty"`
 }
 
 type listAllMyBuckets struct {
