@@ -37,7 +37,7 @@ func groups() [][]Case {
 		listCases(), pageCases(), uploadCases(), partCases(), completeCases(), uploadListCases(), uploadChecksumCases(),
 		sequenceCases(), encryptionCases(), computedChecksumCases(), dateCases(), regionCases(), optionCases(), preflightCases(),
 		versionCases(), versionListCases(), markerCases(), conditionalDeleteCases(), tagCases(), accessCases(), policyCases(), attributeCases(), lockCases(), lockEdgeCases(), formCases(),
-		encodingCases(), versionIDCases(), errorElementCases(), orderCases(), iamCases(),
+		encodingCases(), versionIDCases(), errorElementCases(), orderCases(), iamCases(), droppedInputCases(),
 	}
 }
 

@@ -246,7 +246,11 @@ type response struct {
 }
 
 func (c *call) send(r *request) *response {
-	c.addStrayVersion(r)
+	if c.acceptsStrayVersion(r) {
+		wrong := &response{header: http.Header{}, Fields: map[reference.Field]string{}}
+		wrong.malformed()
+		return wrong
+	}
 	u := "http://" + c.Proxies[c.Proxy%len(c.Proxies)] + escape(r.path)
 	if len(r.query) > 0 {
 		u += "?" + strings.ReplaceAll(r.query.Encode(), "+", "%20")

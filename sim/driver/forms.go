@@ -3,6 +3,7 @@ package driver
 import (
 	"crypto/md5"
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 
@@ -50,12 +51,20 @@ func (c *call) varyConditions(r *request) {
 // strayVersion is the ID of no version.
 const strayVersion = "1000000000.00000"
 
-// addStrayVersion may add versionId to a request of the guest for an operation that ignores it.
-func (c *call) addStrayVersion(r *request) {
-	ignores := c.op.Kind == reference.Put || c.op.Kind == reference.List || c.op.Kind == reference.CreateUpload
-	if ignores && !c.op.Swift && c.op.User == reference.Guest && !c.usesBrowserUpload(r) {
-		r.param("versionId", vary(c, "stray version", "", strayVersion))
+// acceptsStrayVersion may first send the guest's request with a versionId that its operation does not have, and without
+// a body. It reports whether that has succeeded, although it must be refused.
+func (c *call) acceptsStrayVersion(r *request) bool {
+	lacksVersions := c.op.Kind == reference.Put || c.op.Kind == reference.List || c.op.Kind == reference.CreateUpload
+	if !lacksVersions || c.op.Swift || c.op.User != reference.Guest {
+		return false
 	}
+	if r.query.Has("versionId") || !vary(c, "stray version", false, true) {
+		return false
+	}
+	twin, stray := *c, newRequest(r.method, r.path)
+	twin.Midway = nil
+	maps.Copy(stray.query, r.query)
+	return twin.send(stray.param("versionId", strayVersion)).OK()
 }
 
 // checkHeaders reports a successful read whose headers contradict each other or the request.

@@ -31,8 +31,8 @@ func generalBugs() []Mutant {
 			Edit{"impl/queue/multipart/references.go", `target != "" && !refers &&`, `target == "" && refers &&`}),
 		inCases("mode=calm features=suspension", "s3-null-version-has-one-id", "a Deny of a null version does not apply to requests that use its other ID",
 			Edit{"impl/middleware/access/conditions.go", `return []string{"null", stored}, nil`, "return []string{id}, nil"}),
-		inCases("mode=calm features=users", "s3-stray-version-authorizes", "an Allow for one version authorizes uploads and listings that carry its ID",
-			Edit{"impl/middleware/s3api/actions.go", "\t\ttarget.version = \"\"\n", ""}),
+		inCases("mode=calm features=users", "s3-stray-version-ignored", "uploads and listings run although they name a version",
+			Edit{"impl/middleware/s3api/inputs.go", `if name == "" || slices`, `if name == "versionId" || slices`}),
 		{
 			Name:     "s3-failed-deletion-hides-versions",
 			Bug:      "a DeleteBucket that got 503 takes effect when the bucket has only noncurrent versions",

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"apus/impl/host"
@@ -25,6 +26,9 @@ func (h *multipartHandler) abortMultipartUpload() (*web.Response, error) {
 	if !u.hasMarker && u.record.State != multipart.Aborted {
 		return nil, u.noSuchUpload()
 	}
+	if err := cmp.Or(h.call.checkInitiated(u), h.call.checkRepeatedConditions(u)); err != nil {
+		return nil, err
+	}
 	record, freed, err := h.uploads.abort(u.record)
 	if err != nil {
 		return nil, err
@@ -33,6 +37,29 @@ func (h *multipartHandler) abortMultipartUpload() (*web.Response, error) {
 		return nil, u.noSuchUpload()
 	}
 	return web.Empty(http.StatusNoContent), nil
+}
+
+// ifInitiated is the condition of AbortMultipartUpload.
+const ifInitiated = "X-Amz-If-Match-Initiated-Time"
+
+// checkInitiated compares ifInitiated with the time that ListMultipartUploads shows for an open upload.
+func (c *call) checkInitiated(u *upload) error {
+	text := c.header.Get(ifInitiated)
+	if text == "" || !u.hasMarker {
+		return nil
+	}
+	wanted, ok := parseConditionDate(text)
+	if !ok {
+		return s3err.Argument(strings.ToLower(ifInitiated), text, "The value is not a valid date.")
+	}
+	initiated, err := swift.ParseTimestamp(u.header.Get(swift.BackendTimestamp))
+	if err != nil {
+		return err
+	}
+	if c.dates.xmlTime(initiated.ISO()) != wanted.UTC().Format(xmlTimeLayout) {
+		return s3err.PreconditionFailed.New("Condition", strings.ToLower(ifInitiated))
+	}
+	return nil
 }
 
 // abort closes an upload and returns its record, which is Completed if CompleteMultipartUpload won the race.

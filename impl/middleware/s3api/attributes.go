@@ -51,16 +51,26 @@ func (h *objectHandler) getObjectAttributes() (*web.Response, error) {
 		return nil, err
 	}
 	for attempt := range maxUpdateAttempts {
-		// The two reads may have differed because a replica is stale.
-		if resp, err := h.readAttributes(wanted, query, attempt > 0); !hasErrorCode(err, s3err.PreconditionFailed) {
+		newest := attempt > 0 // the two reads may have differed because a replica is stale
+		head, err := h.headForAttributes(query, newest)
+		if err != nil {
+			return nil, err
+		}
+		switch status, condition := h.call.evaluatePreconditions("", head.Header); status {
+		case http.StatusPreconditionFailed:
+			return nil, s3err.PreconditionFailed.New("Condition", condition)
+		case http.StatusNotModified:
+			return headerOnlyResponse(head, status), nil
+		}
+		if resp, err := h.readAttributes(head, wanted, query, newest); !hasErrorCode(err, s3err.PreconditionFailed) {
 			return resp, err
 		}
 	}
 	return nil, s3err.ServiceUnavailable.WithReason("overwritten")
 }
 
-// readAttributes returns PreconditionFailed if the header and the manifest that it reads belong to different objects.
-func (h *objectHandler) readAttributes(wanted map[string]bool, query url.Values, newest bool) (*web.Response, error) {
+// headForAttributes returns the response to a HEAD of the object, which it has already discarded.
+func (h *objectHandler) headForAttributes(query url.Values, newest bool) (*web.Response, error) {
 	c := h.call
 	r := c.request(http.MethodHead, c.bucket, c.key)
 	r.SetQuery(query)
@@ -68,10 +78,15 @@ func (h *objectHandler) readAttributes(wanted map[string]bool, query url.Values,
 		r.Header.Set("X-Newest", "true")
 	}
 	resp, err := c.readAuthorized(c.object(), r)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		resp.Discard()
 	}
-	resp.Discard()
+	return resp, err
+}
+
+// readAttributes returns PreconditionFailed if the manifest that it reads belongs to another object than resp describes.
+func (h *objectHandler) readAttributes(resp *web.Response, wanted map[string]bool, query url.Values, newest bool) (*web.Response, error) {
+	c := h.call
 	doc := objectAttributes{}
 	if wanted["ETag"] {
 		doc.ETag = clientEtag(resp.Header)

@@ -98,12 +98,7 @@ func (h *bucketHandler) applyConfiguration(r *web.Request) error {
 		return err
 	}
 	region, set := doc.Child("LocationConstraint"), doc.Child("Tags")
-	switch {
-	case doc.Child("Location") != nil || doc.Child("Bucket") != nil:
-		return s3err.NotImplemented.WithMessage("Directory buckets are not supported.")
-	case region == nil && !doc.Only("Tags"), set != nil && !set.Only("Tag"):
-		return s3err.MalformedXML.New()
-	case region != nil:
+	if region != nil {
 		err = h.call.applyLocation(r, region.Text)
 	}
 	if err != nil || set == nil {

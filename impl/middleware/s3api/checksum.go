@@ -103,6 +103,12 @@ func (s *checksummer) requestedAlgorithm() (string, error) {
 	return strings.ToLower(v), nil
 }
 
+// objectAlgorithm returns the algorithm for an object that is uploaded in one piece without a checksum, or "".
+func (s *checksummer) objectAlgorithm() (string, error) {
+	algorithm, err := s.requestedAlgorithm()
+	return cmp.Or(algorithm, s.defaultAlgorithm()), err
+}
+
 // checksumAlgorithm returns the algorithm of the source's checksum, or "".
 func (o *sourceObject) checksumAlgorithm() string {
 	algorithm, _, _ := payload.SplitSum(storedChecksum(o.header, o.size))
@@ -221,11 +227,15 @@ func (s *checksummer) headPart(p manifestPart, algorithm string) partResult {
 	}
 	resp.Discard()
 	l := partResult{Size: resp.ContentLength}
-	if have, value, _ := payload.SplitSum(storedChecksum(resp.Header, l.Size)); have == algorithm && matches(resp) {
+	have, value, _ := payload.SplitSum(storedChecksum(resp.Header, l.Size))
+	if value == "" || !matches(resp) { // Python proxies store no checksums, and the slo filter compares the ETags
+		return l
+	}
+	if have == algorithm {
 		l.Sum = value
 	}
-	if p.element != nil {
-		if claimed := p.element.TrimmedValue(checksumElementName(algorithm)); claimed != "" && l.Sum != "" && claimed != l.Sum {
+	for _, claimed := range p.claimedChecksums() {
+		if claimed.Name != checksumElementName(have) || strings.TrimSpace(claimed.Text) != value {
 			return partResult{err: p.invalid()}
 		}
 	}

@@ -147,15 +147,6 @@ func TestDefaultChecksum(t *testing.T) {
 	}
 }
 
-// As at Amazon, only a copy or a multipart upload can request an algorithm without a value.
-func TestPutIgnoresChecksumAlgorithm(t *testing.T) {
-	w := newWorld(t, "", "bucket")
-	w.ok("PUT", "/bucket/o", "hello", checksumAlgorithmHeader, "CRC32")
-	if got := w.checksum("/bucket/o"); got != "" {
-		t.Errorf("the object has the CRC32 %q", got)
-	}
-}
-
 // A Swift POST can turn an object into a dynamic large object, whose data is that of its segments.
 func TestChecksumOfDynamicLargeObject(t *testing.T) {
 	w := newWorld(t, "", "bucket")

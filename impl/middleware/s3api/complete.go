@@ -39,6 +39,19 @@ type manifestPart struct {
 	element  *document.Element // the client's Part element
 }
 
+// claimedChecksums returns the checksums that the client has listed for the part.
+func (p *manifestPart) claimedChecksums() (claimed []*document.Element) {
+	if p.element == nil {
+		return nil
+	}
+	for _, e := range p.element.Children {
+		if strings.HasPrefix(e.Name, "Checksum") && strings.TrimSpace(e.Text) != "" {
+			claimed = append(claimed, e)
+		}
+	}
+	return claimed
+}
+
 // invalid returns the error for a part that does not exist as the client has described it.
 func (p *manifestPart) invalid() *s3err.Error {
 	return s3err.InvalidPart.New("UploadId", p.uploadID, "PartNumber", strconv.FormatInt(p.number, 10), "ETag", web.BareETag(p.Etag))
@@ -52,6 +65,7 @@ type completeHandler struct {
 	responder *responder
 	sums      *checksummer
 	uploads   *uploadManager
+	parts     *multipartHandler
 
 	// expected is removed from the headers before they could be mistaken for checksums of the
 	// body.
@@ -149,7 +163,7 @@ func (c *call) reportCompletion(u *upload, record *multipart.Record, etag string
 
 // prepareCompletion checks what can be checked before the upload is claimed.
 func (h *completeHandler) prepareCompletion(u *upload, pieces []manifestPart, etag string) (*completion, error) {
-	if err := h.call.checkUploadEncryption(u); err != nil {
+	if err := cmp.Or(h.call.checkUploadEncryption(u), h.parts.checkRepeatedHeaders(u), h.call.inheritUploadConditions(u)); err != nil {
 		return nil, err
 	}
 	if err := h.locateParts(u, pieces); err != nil {
@@ -245,7 +259,7 @@ func (h *completeHandler) parsePartList(u *upload) (pieces []manifestPart, etag 
 		return nil, "", err
 	}
 	parts := doc.All("Part")
-	if len(parts) == 0 || !doc.Only("Part") {
+	if len(parts) == 0 {
 		return nil, "", s3err.MalformedXML.New()
 	}
 	sum := md5.New()

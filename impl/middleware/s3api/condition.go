@@ -39,11 +39,6 @@ func (c *call) setWriteConditions(r *web.Request) error {
 }
 
 func (c *call) translateWriteConditions(r *web.Request, client http.Header) error {
-	for _, name := range [...]string{"If-Modified-Since", "If-Unmodified-Since"} {
-		if client.Get(name) != "" {
-			return s3err.NotImplemented.New("Header", name).WithMessage("Date conditions on writes are not implemented: %s is not supported.", name)
-		}
-	}
 	if v := client.Get(ifSize); v != "" {
 		r.Header.Set(swift.BackendIfSize, strings.TrimSpace(v))
 	}

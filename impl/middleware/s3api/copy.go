@@ -269,6 +269,7 @@ func (h *objectHandler) copyObject() (*web.Response, error) {
 		setDefaultContentType(r)
 	} else {
 		inherited = o.header
+		c.setExpiry(r)
 	}
 	if err := h.tags.setCopyTags(r, o); err != nil {
 		return nil, err

@@ -124,12 +124,12 @@ func (h *deleteHandler) parseDeleteRequest(slot *ticket) (list []deleteEntry, qu
 		return nil, false, err
 	}
 	objects := doc.All("Object")
-	if len(objects) == 0 || int64(len(objects)) > c.maxDeletes || !doc.Only("Object", "Quiet") {
+	if len(objects) == 0 || int64(len(objects)) > c.maxDeletes {
 		return nil, false, s3err.MalformedXML.New()
 	}
 	for _, o := range objects {
 		key, ok := o.Value("Key")
-		if !ok || !o.Only("Key", "VersionId", "ETag", "LastModifiedTime", "Size") || !o.Flat() || len(o.Attr) > 0 || !fitsHeaders(o) {
+		if !ok || !fitsHeaders(o) {
 			return nil, false, s3err.MalformedXML.New()
 		}
 		if key == "" {

@@ -5,7 +5,8 @@
 // # Request flow
 //
 // Package signature parses the signature, package payload verifies the body as it is read, and
-// the operation table selects the handler. An operation sends sub-requests that carry the
+// the operation table selects the handler. A request is refused if it has a parameter or header that
+// apiOperations does not declare for its operation, or an element that package document does not. An operation sends sub-requests that carry the
 // client's signature to the later filters. The auth filter there knows the secret, and so
 // authenticates and authorizes the client. Errors are defined in package s3err.
 //
@@ -115,8 +116,8 @@
 //
 // # Checksums
 //
-// If the client sends no checksum, the algorithm is the first of: x-amz-checksum-algorithm of a
-// copy or of a part's upload; that of a copy's source; CRC64NVME with default_checksum. Only the
+// If the client sends no checksum, the algorithm is the first of: x-amz-checksum-algorithm of the
+// request or of a part's upload; that of a copy's source; CRC64NVME with default_checksum. Only the
 // first applies to encrypted parts. A multipart object has a checksum if every part has one with
 // that algorithm.
 package s3api

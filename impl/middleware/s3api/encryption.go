@@ -124,18 +124,20 @@ func (h *encryptionHandler) putBucketEncryption() (*web.Response, error) {
 func defaultAlgorithm(doc *document.Element) (string, error) {
 	const byDefault, blocked = "ApplyServerSideEncryptionByDefault", "BlockedEncryptionTypes"
 	rule := doc.Child("Rule")
-	if len(doc.All("Rule")) != 1 || !doc.Only("Rule") || !rule.Only(byDefault, blocked, "BucketKeyEnabled") || rule.Child(byDefault) == nil {
+	if rule == nil || rule.Child(byDefault) == nil {
 		return "", s3err.MalformedXML.New()
 	}
 	settings := rule.Child(byDefault)
 	algorithm := settings.TrimmedValue("SSEAlgorithm")
 	switch types := rule.Child(blocked); {
-	case !settings.Only("SSEAlgorithm", "KMSMasterKeyID"), algorithm != sseS3 && algorithm != sseKMS && algorithm != sseKMS+":dsse":
+	case algorithm != sseS3 && algorithm != sseKMS && algorithm != sseKMS+":dsse":
 		return "", s3err.MalformedXML.New()
 	case algorithm == sseS3 && settings.TrimmedValue("KMSMasterKeyID") != "":
 		return "", s3err.Argument(byDefault, algorithm, "A KMSMasterKeyID is not applicable if the default SSE algorithm is not aws:kms.")
 	case types != nil && types.TrimmedValue("EncryptionType") == "NONE":
 		return "", s3err.NotImplemented.WithMessage("%s", noCustomerKeys)
+	case types != nil && len(types.Children) > 0 && types.TrimmedValue("EncryptionType") != "SSE-C":
+		return "", s3err.MalformedXML.New()
 	}
 	return algorithm, nil
 }

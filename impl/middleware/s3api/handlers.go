@@ -84,7 +84,7 @@ func newHandlers(c *call) *handlers {
 		call: c, acls: &h.acls, sums: &h.sums, tags: &h.taggingHandler,
 		locks: &h.lockHandler, writer: &h.writer, copier: &h.copier, uploads: &h.uploads,
 	}
-	h.completeHandler = completeHandler{call: c, config: &h.config, responder: &h.responder, sums: &h.sums, uploads: &h.uploads}
+	h.completeHandler = completeHandler{call: c, config: &h.config, responder: &h.responder, sums: &h.sums, uploads: &h.uploads, parts: &h.multipartHandler}
 	h.objectHandler = objectHandler{
 		call: c, config: &h.config, versions: &h.versioningHandler, sums: &h.sums,
 		tags: &h.taggingHandler, lifecycle: &h.lifecycleHandler, writer: &h.writer, copier: &h.copier,
@@ -192,7 +192,10 @@ func (h *handlers) checkBody() error {
 		c.header.Del("Content-Md5") // it could only describe the future object
 	}
 	if c.client.Method == http.MethodPost && c.query.Has("uploadId") {
-		h.completeHandler.expected = takeExpectedObject(c.header)
+		var err error
+		if h.completeHandler.expected, err = takeExpectedObject(c.header); err != nil {
+			return err
+		}
 	}
 	framing := c.header.Get("Content-Length") + c.header.Get("Transfer-Encoding")
 	if c.client.Method == http.MethodPut && c.key != "" && c.client.ContentLength == 0 && framing == "" && c.header.Get(copySource) == "" {

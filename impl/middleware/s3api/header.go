@@ -26,44 +26,9 @@ const (
 	largeObject     = "X-Static-Large-Object"
 )
 
-const noCustomerKeys = "Server-side encryption with customer-provided keys is not supported."
-
-// unsupportedHeaders request features that are not implemented. They are rejected so that
-// clients do not assume that they took effect.
-var unsupportedHeaders = [...]struct{ prefix, message string }{
-	{"Content-Range", "A part of an object cannot be replaced; use a multipart upload."},
-	{"X-Amz-If-Match-Initiated-Time", "AbortMultipartUpload does not support x-amz-if-match-initiated-time."},
-	{"X-Amz-Rename-Source", "Objects cannot be renamed."},
-	{"X-Amz-Write-Offset-Bytes", "Appending to an object is not supported."},
-	{"X-Amz-Mfa", "MFA Delete is not supported."},
-	{"X-Amz-Object-Lock-Event-Hold", "Event holds are not supported; use a retention or a legal hold."},
-	{"X-Amz-Website-Redirect-Location", "Website redirection is not supported."},
-	{"X-Amz-Server-Side-Encryption-Customer-", noCustomerKeys},
-	{"X-Amz-Copy-Source-Server-Side-Encryption-Customer-", noCustomerKeys},
-}
-
-// checkSupported returns NotImplemented if h has one of the unsupportedHeaders.
-func checkSupported(h http.Header) error {
-	for _, u := range unsupportedHeaders {
-		first := ""
-		for name := range h {
-			if strings.HasPrefix(name, u.prefix) && (first == "" || name < first) {
-				first = name
-			}
-		}
-		if first != "" {
-			return s3err.NotImplemented.New("Header", strings.ToLower(first)).WithMessage("%s", u.message)
-		}
-	}
-	return nil
-}
-
-// checkHeader rejects invalid and unsupported headers before the operation runs.
+// checkHeader rejects invalid values of headers before the operation runs.
 func (c *call) checkHeader() error {
 	h := c.header
-	if err := checkSupported(h); err != nil {
-		return err
-	}
 	if err := checkStorageClass(h.Get(storageClassHeader)); err != nil {
 		return err
 	}
@@ -91,11 +56,21 @@ func (c *call) requestsExpiry() bool {
 	return slices.ContainsFunc(expiryHeaders, func(name string) bool { return c.header[name] != nil })
 }
 
+// setExpiry copies the client's expiryHeaders to the write r.
+func (c *call) setExpiry(r *web.Request) {
+	for _, name := range expiryHeaders {
+		if v, ok := c.header[name]; ok {
+			r.Header[name] = v
+		}
+	}
+}
+
 // setObjectHeaders copies the client's object metadata to the write r. Only S3's headers and
 // the expiry headers are copied: other Swift headers could turn the object into a link or
 // manifest.
 func (c *call) setObjectHeaders(r *web.Request) {
-	for _, name := range append(contentHeaders, "X-Delete-At", "X-Delete-After", "Etag") {
+	c.setExpiry(r)
+	for _, name := range append(contentHeaders, "Etag") {
 		if v, ok := c.header[name]; ok {
 			r.Header[name] = v
 		}
@@ -106,6 +81,11 @@ func (c *call) setObjectHeaders(r *web.Request) {
 			r.Header.Set("Content-Encoding", payload.Codings(v))
 		}
 	}
+	c.setUserMetadata(r)
+}
+
+// setUserMetadata copies the client's x-amz-meta-* headers to the write r.
+func (c *call) setUserMetadata(r *web.Request) {
 	// Swift treats "a_b" and "a-b" as the same name; S3 does not.
 	sent := c.client.Sent
 	if sent == nil {

@@ -3,6 +3,7 @@ package s3api
 import (
 	"strings"
 
+	"apus/impl/middleware/s3api/payload"
 	"apus/impl/web"
 	"apus/impl/web/http1"
 )
@@ -16,7 +17,7 @@ func (c *call) restoreHoistedHeaders() {
 	}
 	for _, p := range web.ParseQuery(c.client.RawQuery) {
 		name := strings.ToLower(p.Name)
-		if !strings.HasPrefix(name, "x-amz-") || onlyInURL(name) {
+		if !c.isHoisted(name, p.Value) {
 			continue
 		}
 		name = http1.CanonicalName(name)
@@ -27,15 +28,26 @@ func (c *call) restoreHoistedHeaders() {
 	}
 }
 
+// isHoisted reports whether a parameter of a presigned URL stands for a header. Version 2 of the SDK for
+// JavaScript also hoists some standard headers, which those of the request override.
+func (c *call) isHoisted(name, value string) bool {
+	switch name {
+	case "cache-control", "content-disposition", "content-encoding", "content-language", "content-md5", "content-type":
+		return c.header.Get(name) == "" && !hasControl(value)
+	}
+	return strings.HasPrefix(name, "x-amz-") && !onlyInURL(name, value)
+}
+
 // onlyInURL reports whether a parameter describes the signature, or a body that the signer did
-// not know. SDKs add the checksum of an empty body, which Amazon ignores.
-func onlyInURL(name string) bool {
+// not know. SDKs then add the checksum of an empty body, which Amazon ignores.
+func onlyInURL(name, value string) bool {
 	switch name {
 	case "x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-expires", "x-amz-signedheaders", "x-amz-signature",
 		"x-amz-security-token", "x-amz-content-sha256", "x-amz-decoded-content-length", "x-amz-trailer", "x-amz-user-agent":
 		return true
-	case "x-amz-checksum-mode", "x-amz-checksum-algorithm", "x-amz-checksum-type":
-		return false
 	}
-	return strings.HasPrefix(name, "x-amz-checksum-") || strings.HasPrefix(name, "x-amz-sdk-")
+	if algorithm, ok := strings.CutPrefix(name, "x-amz-checksum-"); ok {
+		return payload.IsEmptyChecksum(algorithm, value)
+	}
+	return strings.HasPrefix(name, "x-amz-sdk-")
 }

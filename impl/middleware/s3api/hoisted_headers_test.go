@@ -20,5 +20,10 @@ func TestHoistedHeaders(t *testing.T) {
 	if h.Get(lockModeHeader) != "GOVERNANCE" || h.Get("X-Amz-Meta-A_b") != "c" || h.Get("X-Amz-Tagging-Count") != "1" {
 		t.Errorf("%v", h)
 	}
+	w.ok("PUT", signed("&Content-Type=image%2Fpng&x-amz-checksum-crc32="+url.QueryEscape(crcOfData)), "data")
+	if got := w.ok("HEAD", "/bucket/o", "").Header.Get("Content-Type"); got != "image/png" {
+		t.Errorf("the type is %s", got)
+	}
+	w.fails("BadDigest", "PUT", signed("&x-amz-checksum-crc32="+url.QueryEscape(crcOfData)), "other")
 	w.fails("NotImplemented", "PUT", signed("&x-amz-server-side-encryption=AES256"), "data")
 }

@@ -105,7 +105,7 @@ func TestConditionsUseNormalisedValues(t *testing.T) {
 		w.wantStatus(403, "tester", "GET", "/bucket?max-keys="+spelling, "")
 	}
 	w.wantStatus(200, "guest", "GET", "/bucket?prefix=open/", "")
-	w.wantStatus(403, "guest", "GET", "/bucket?policy&prefix=open/", "")
+	w.wantStatus(400, "guest", "GET", "/bucket?policy&prefix=open/", "")
 }
 
 func TestConditionCoversBothIDsOfANullVersion(t *testing.T) {
@@ -169,10 +169,11 @@ func TestIgnoredVersionIDGrantsNothing(t *testing.T) {
 	id := w.ok("PUT", "/bucket/o", "new").Header.Get("X-Amz-Version-Id")
 	w.putPolicy(rule("Allow", "*", condition(`"StringEquals":{"s3:VersionId":"`+id+`"}`)))
 	w.wantStatus(200, "guest", "GET", "/bucket/o?versionId="+id, "")
-	w.wantStatus(403, "guest", "PUT", "/bucket/other?versionId="+id, "data")
-	w.wantStatus(403, "guest", "POST", "/bucket/other?uploads&versionId="+id, "")
-	w.wantStatus(403, "guest", "GET", "/bucket?versionId="+id, "")
-	w.wantStatus(403, "guest", "DELETE", "/bucket?policy&versionId="+id, "")
+	w.wantStatus(403, "guest", "HEAD", "/bucket?versionId="+id, "")
+	w.wantStatus(400, "guest", "PUT", "/bucket/other?versionId="+id, "data")
+	w.wantStatus(400, "guest", "POST", "/bucket/other?uploads&versionId="+id, "")
+	w.wantStatus(400, "guest", "GET", "/bucket?versionId="+id, "")
+	w.wantStatus(400, "guest", "DELETE", "/bucket?policy&versionId="+id, "")
 }
 
 func TestPublicAccessBlockCoversEverySpelling(t *testing.T) {
@@ -242,10 +243,11 @@ func formBody(fields ...string) (text string) {
 func TestFormFieldsThatAreNotStoredSatisfyNoPolicy(t *testing.T) {
 	w := newSwiftACLWorld(t)
 	w.putPolicy(rule("Allow", "PutObject*", condition(`"StringEquals":{"s3:RequestObjectTag/a":"b"}`)))
-	w.wantStatus(403, "", "POST", "/bucket", formBody("key", "n", "x-amz-tagging", "a=b"), "Content-Type", formType)
-	for field, value := range map[string]string{"x-amz-copy-source": "approved/x", "x-amz-metadata-directive": "COPY", "x-amz-content-sha256": "UNSIGNED-PAYLOAD"} {
+	w.wantStatus(501, "", "POST", "/bucket", formBody("key", "n", "x-amz-tagging", "a=b"), "Content-Type", formType)
+	for sent, status := range map[string]int{"x-amz-copy-source=approved/x": 501, "x-amz-metadata-directive=COPY": 501, "x-amz-content-sha256=UNSIGNED-PAYLOAD": 403} {
+		field, value, _ := strings.Cut(sent, "=")
 		w.putPolicy(rule("Allow", "PutObject*", condition(`"StringEquals":{"s3:`+field+`":"`+value+`"}`)))
-		w.wantStatus(403, "", "POST", "/bucket", formBody("key", "n", field, value), "Content-Type", formType)
+		w.wantStatus(status, "", "POST", "/bucket", formBody("key", "n", field, value), "Content-Type", formType)
 	}
 }
 

@@ -44,8 +44,8 @@ func TestCopySourceOnOtherOperations(t *testing.T) {
 	w.putPolicy(rule("Allow", "GetObject"))
 	const all = `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::mine/*"}}`
 	for _, bucket := range []string{"/mine", "/bucket"} {
-		w.wantStatus(403, "guest", "PUT", bucket+"?acl", "", "X-Amz-Acl", "public-read-write", copySource, "/bucket/o")
-		w.wantStatus(403, "guest", "PUT", bucket+"?policy", strings.ReplaceAll(all, "mine", bucket[1:]), copySource, "/bucket/o")
+		w.wantStatus(501, "guest", "PUT", bucket+"?acl", "", "X-Amz-Acl", "public-read-write", copySource, "/bucket/o")
+		w.wantStatus(501, "guest", "PUT", bucket+"?policy", strings.ReplaceAll(all, "mine", bucket[1:]), copySource, "/bucket/o")
 	}
 }
 

@@ -149,10 +149,6 @@ func parseRules(text []byte) (rules []notification.Rule, err error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case doc.Child("EventBridgeConfiguration") != nil:
-		return nil, s3err.NotImplemented.WithMessage("EventBridge is not supported; name a target in a QueueConfiguration.")
-	case !doc.Only("QueueConfiguration", "TopicConfiguration", "CloudFunctionConfiguration"):
-		return nil, s3err.MalformedXML.New()
 	case len(doc.Children) > maxRules:
 		return nil, s3err.InvalidArgument.WithMessage("The configuration has %d rules, and the limit is %d.", len(doc.Children), maxRules)
 	}
@@ -172,7 +168,7 @@ func parseRules(text []byte) (rules []notification.Rule, err error) {
 func parseRule(e *document.Element) (r notification.Rule, err error) {
 	r.Kind = strings.TrimSuffix(e.Name, "Configuration")
 	r.ID, r.ARN = cmp.Or(e.TrimmedValue("Id"), rand.Text()), e.TrimmedValue(r.Kind)
-	if !e.Only("Id", "Event", "Filter", r.Kind) || e.Child(r.Kind) == nil || e.All("Event") == nil {
+	if e.Child(r.Kind) == nil || e.All("Event") == nil {
 		return r, s3err.MalformedXML.New()
 	}
 	for _, event := range e.All("Event") {
@@ -191,17 +187,13 @@ func parseRule(e *document.Element) (r notification.Rule, err error) {
 
 func parseFilter(filter *document.Element, r *notification.Rule) error {
 	key := filter.Child("S3Key")
-	if !filter.Only("S3Key") || key != nil && !key.Only("FilterRule") {
-		return s3err.MalformedXML.New()
-	} else if key == nil {
+	if key == nil {
 		return nil
 	}
 	fields := map[string]*string{"prefix": &r.Prefix, "suffix": &r.Suffix}
 	for _, rule := range key.Children {
 		name := strings.ToLower(rule.TrimmedValue("Name"))
-		if !rule.Only("Name", "Value") {
-			return s3err.MalformedXML.New()
-		} else if fields[name] == nil {
+		if fields[name] == nil {
 			return s3err.Argument("FilterRule.Name", name, "A filter can have one rule named prefix, and one named suffix.")
 		}
 		*fields[name], _ = rule.Value("Value")

@@ -178,7 +178,11 @@ func (h *objectHandler) putObject() (*web.Response, error) {
 	if err := h.config.noteMutableMeta(r); err != nil {
 		return nil, err
 	}
-	resp, err := h.writer.store(r, h.sums.defaultAlgorithm())
+	algorithm, err := h.sums.objectAlgorithm()
+	if err != nil {
+		return nil, err
+	}
+	resp, err := h.writer.store(r, algorithm)
 	if err != nil {
 		return nil, err
 	}

@@ -263,7 +263,7 @@ func (h *lockHandler) putObjectLegalHold() (*web.Response, error) {
 		return nil, err
 	}
 	status := doc.TrimmedValue("Status")
-	if status != "ON" && status != "OFF" || !doc.Only("Status") {
+	if status != "ON" && status != "OFF" {
 		return nil, s3err.MalformedXML.New()
 	}
 	return h.changeLock(holdMeta, status)

@@ -1,10 +1,8 @@
 package s3api
 
 import (
+	"cmp"
 	"net/http"
-	"slices"
-	"strings"
-	"unicode"
 
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
@@ -156,39 +154,27 @@ var subresources = []resource{
 // unimplementedParams name subresources that are not implemented. Ignoring them would run a
 // different operation than the client requested.
 var unimplementedParams = []string{
-	"abac", "accelerate", "analytics", "annotation", "intelligent-tiering", "inventory",
+	"abac", "accelerate", "analytics", "annotation", "default-storage-class", "intelligent-tiering", "inventory",
 	"metadataAnnotationTable", "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable", "metadataTable",
 	"metrics", "renameObject", "requestPayment", "restore", "select", "session", "torrent", "website",
 }
 
-// listingParams are the parameters of a bucket listing other than the nameParams.
-var listingParams = []string{"versions", "list-type", "max-keys", "continuation-token", "encoding-type", "fetch-owner"}
-
-// unknownOperation returns a parameter that looks like an S3 subresource selector, which has no value, or "". Amazon
-// adds new ones every year.
-func (c *call) unknownOperation() (first string) {
-	reads := isRead(c.client.Method)
-	if reads && c.isKnownRead() {
-		return ""
+// unimplementedOperation returns the error for an operation that no parameter of its own selects, or nil.
+func (c *call) unimplementedOperation() error {
+	namesPart := c.query.Has("uploadId") && c.query.Has("partNumber") || c.query.Has("part") && c.query.Get("part") == ""
+	switch {
+	case c.key != "" && c.query.Has("encryption"): // UpdateObjectEncryption
+		return notImplemented("encryption")
+	case namesPart && isRead(c.client.Method):
+		return s3err.NotImplemented.WithMessage("GetPart is not implemented. Complete the upload, and read the part with GetObject and partNumber.")
+	case c.bucket != "":
+		return nil
+	case c.query.Has("events"):
+		return s3err.NotImplemented.WithMessage("apus does not stream the events of all buckets. Listen to each bucket.")
+	case c.query.Has("max-directory-buckets"), c.query.Get("x-id") == "ListDirectoryBuckets":
+		return s3err.NotImplemented.WithMessage("Directory buckets are not supported.")
 	}
-	for name, values := range c.query {
-		switch {
-		case values[0] != "", name == "", name == "versionId", strings.HasPrefix(strings.ToLower(name), "x-"):
-		case reads && !unicode.IsLetter(rune(name[0])):
-		case first == "" || name < first:
-			first = name
-		}
-	}
-	return first
-}
-
-// isKnownRead reports whether a GET or HEAD is evidently a read of an object, HeadBucket or a listing. These ignore
-// unknown parameters, as at Amazon, because links often have some such as "?download".
-func (c *call) isKnownRead() bool {
-	if c.key != "" || c.client.Method == http.MethodHead {
-		return true
-	}
-	return slices.ContainsFunc(nameParams, c.query.Has) || slices.ContainsFunc(listingParams, c.query.Has)
+	return nil
 }
 
 func notImplemented(subresource string) error {
@@ -218,30 +204,24 @@ func (c *call) resource() (resource, error) {
 			return resource{}, notImplemented(name)
 		}
 	}
-	if c.key != "" && c.query.Has("encryption") { // UpdateObjectEncryption
-		return resource{}, notImplemented("encryption")
+	if err := c.unimplementedOperation(); err != nil {
+		return resource{}, err
 	}
-	if c.bucket == "" && c.query.Has("events") {
-		return resource{}, s3err.NotImplemented.WithMessage("apus does not stream the events of all buckets. Listen to each bucket.")
-	} else if c.bucket == "" {
+	if c.bucket == "" {
 		return serviceResource, nil
 	}
 	part := c.query.Has("partNumber")
 	if !c.allowMultipart && (part || c.query.Has("uploadId") || c.query.Has("uploads")) {
 		return resource{}, s3err.NotImplemented.WithMessage("Multipart uploads are not allowed here.")
 	}
-	reads := isRead(c.client.Method)
-	if part && !reads && !c.query.Has("uploadId") {
+	if part && !isRead(c.client.Method) && !c.query.Has("uploadId") {
 		return resource{}, s3err.Argument("ResourceType", "partNumber", "Unexpected query string parameter")
 	}
 	for _, r := range subresources {
-		isPlainRead := part && r.param == "uploadId" && reads || r.param == "events" && c.key != ""
-		if c.query.Has(r.param) && !isPlainRead {
+		listensToKey := r.param == "events" && c.key != "" // only a bucket has this subresource
+		if c.query.Has(r.param) && !listensToKey {
 			return r, nil
 		}
-	}
-	if name := c.unknownOperation(); name != "" {
-		return resource{}, notImplemented(name)
 	}
 	if c.key != "" {
 		return objectResource, nil
@@ -269,7 +249,10 @@ func (c *call) operation() (operation, error) {
 	}
 	op, ok := r.methods[c.client.Method]
 	if !ok {
-		return op, s3err.MethodNotAllowed.New("Method", c.client.Method, "ResourceType", r.name)
+		if r.param == "" { // a parameter may select an unknown operation
+			err = c.checkParams(&apiOperation{name: c.client.Method}, "")
+		}
+		return op, cmp.Or[error](err, s3err.MethodNotAllowed.New("Method", c.client.Method, "ResourceType", r.name))
 	}
 	switch {
 	case op.scope == objectScope && c.key == "":
@@ -281,5 +264,5 @@ func (c *call) operation() (operation, error) {
 		return op, s3err.Argument("versionId", "", "Version id cannot be the empty string")
 	}
 	op.action = c.action(r)
-	return op, nil
+	return op, c.checkInputs(c.apiOperation(r), r.param)
 }

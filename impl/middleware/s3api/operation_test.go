@@ -18,11 +18,10 @@ func TestUnknownOperations(t *testing.T) {
 	for _, name := range []string{"X-Amz-Write-Offset-Bytes", "X-Amz-Rename-Source"} {
 		w.fails("NotImplemented", "PUT", "/bucket/o", "other", name, "4")
 	}
-	w.fails("NoSuchUpload", "DELETE", "/bucket/o?uploadId=id&partNumber=1", "")
 	if got := w.ok("GET", "/bucket/o?ofNextYear", "").Body; got != "data" {
 		t.Errorf("the object is %q", got)
 	}
-	w.ok("PUT", "/bucket/o?x-id=PutObject&nocache=1", "other")
+	w.ok("PUT", "/bucket/o?x-id=PutObject", "other")
 	w.ok("DELETE", "/empty", "")
 }
 

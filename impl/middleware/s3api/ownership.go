@@ -59,7 +59,7 @@ func (h *ownershipHandler) putBucketOwnershipControls() (*web.Response, error) {
 		return nil, err
 	}
 	rule := doc.Child("Rule")
-	if rule == nil || !doc.Only("Rule") || !rule.Only("ObjectOwnership") {
+	if rule == nil {
 		return nil, s3err.MalformedXML.New()
 	}
 	ownership := rule.TrimmedValue("ObjectOwnership")

@@ -5,7 +5,6 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -89,9 +88,6 @@ func (q *conditionContext) preconditionValue(name string) []string {
 	switch {
 	case method == http.MethodGet || method == http.MethodHead:
 	case name == "if-none-match" && value != "*":
-		return nil
-	case method == http.MethodPost && strings.HasPrefix(q.action, "DeleteObject"), // these operations ignore the headers
-		slices.ContainsFunc([]string{"tagging", "acl", "retention", "legal-hold"}, q.call.query.Has):
 		return nil
 	}
 	return nonEmpty(value)

@@ -14,7 +14,7 @@ func TestPolicyRequiresEffectiveWriteCondition(t *testing.T) {
 	w.wantStatus(403, "guest", "PUT", "/bucket/o", "new", "If-None-Match", "")
 	w.wantStatus(200, "guest", "PUT", "/bucket/new", "new", "If-None-Match", "*")
 	w.wantStatus(403, "guest", "DELETE", "/bucket/o", "", "If-Match", "")
-	w.wantStatus(403, "guest", "DELETE", "/bucket/o?tagging", "", "If-Match", `"0"`)
+	w.wantStatus(501, "guest", "DELETE", "/bucket/o?tagging", "", "If-Match", `"0"`)
 	w.as("guest", "POST", "/bucket?delete", "<Delete><Object><Key>o</Key></Object></Delete>", "If-Match", `"0"`)
 	etag := w.ok("HEAD", "/bucket/o", "").Header.Get("Etag")
 	w.wantStatus(204, "guest", "DELETE", "/bucket/o", "", "If-Match", etag)

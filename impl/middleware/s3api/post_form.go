@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"cmp"
 	"encoding/xml"
 	"errors"
 	"io"
@@ -36,6 +37,7 @@ func (c *call) isForm() bool {
 var formFields = map[string]string{
 	"acl": "X-Amz-Acl", "cache-control": "Cache-Control", "content-type": "Content-Type", "content-disposition": "Content-Disposition",
 	"content-encoding": "Content-Encoding", "content-md5": "Content-Md5", "content-language": "Content-Language", "expires": "Expires",
+	"if-match": "If-Match", "if-none-match": "If-None-Match", "if-modified-since": "If-Modified-Since", "if-unmodified-since": "If-Unmodified-Since",
 }
 
 // formHandler serves browser-based POST uploads, whose signature and headers are fields of a form.
@@ -87,6 +89,10 @@ func (h *formHandler) postObject(inHost string) (*web.Response, error) {
 		file, c.client.Proof = policy.File(file), sig.Proof()
 	}
 	c.accept(sig)
+	c.query = c.client.Query()
+	if err := c.checkInputs(&formRequest, ""); err != nil {
+		return nil, err
+	}
 	return h.storeForm(f, file)
 }
 
@@ -114,11 +120,9 @@ func (h *formHandler) setHeader(f *form.Form) error {
 			c.header.Set(name, value)
 		}
 	}
-	for _, name := range [...]string{tagHeader, copySource, metaDirective, "X-Amz-Content-Sha256"} {
-		c.header.Del(name) // it has no effect on a form, so it must not satisfy a bucket policy
-	}
+	c.header.Del("X-Amz-Content-Sha256") // it has no effect on a form, so it must not satisfy a bucket policy
 	c.client.Sent = nil
-	return c.checkHeader()
+	return cmp.Or(c.checkHeaders(&formContent), c.checkHeader())
 }
 
 func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, error) {
@@ -142,6 +146,10 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 	if err := h.acls.checkACLHeaders(false); err != nil {
 		return nil, err
 	}
+	algorithm, err := h.sums.objectAlgorithm()
+	if err != nil {
+		return nil, err
+	}
 	body := &errorRecorder{in: file}
 	checked := &web.Request{Method: http.MethodPut, Header: c.header, Body: body, ContentLength: -1}
 	var s3Err *s3err.Error
@@ -160,7 +168,7 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 	}
 	r.Body, r.ContentLength = checked.Body, -1
 	r.Header.Set(swift.BackendRequireEtag, "true")
-	h.sums.setForWrite(r, h.sums.defaultAlgorithm())
+	h.sums.setForWrite(r, algorithm)
 	if err := h.config.noteMutableMeta(r); err != nil {
 		return nil, err
 	}
@@ -206,7 +214,7 @@ func (h *formHandler) formResponse(f *form.Form, resp *web.Response) (*web.Respo
 	location := c.absoluteURL(strings.TrimSuffix(c.client.Path, "/") + "/" + url.PathEscape(c.key))
 	resp.Status = http.StatusNoContent
 	resp.Header.Set("Location", location)
-	target := f.Fields["success_action_redirect"]
+	target := cmp.Or(f.Fields["success_action_redirect"], f.Fields["redirect"])
 	if to, err := url.Parse(target); target != "" && err == nil && (to.Scheme == "http" || to.Scheme == "https") {
 		separator := "?"
 		if to.RawQuery != "" {

@@ -85,9 +85,6 @@ func (h *publicAccessHandler) putPublicAccessBlock() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !doc.Only(publicAccessFlags()...) || !doc.Flat() {
-		return nil, s3err.MalformedXML.New()
-	}
 	var on []string
 	for _, name := range publicAccessFlags() {
 		switch v := strings.ToLower(doc.TrimmedValue(name)); {

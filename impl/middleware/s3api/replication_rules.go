@@ -82,7 +82,7 @@ func parseReplication(text []byte) (*replication.Config, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case !doc.Only("Role", "Rule") || doc.All("Rule") == nil:
+	case doc.All("Rule") == nil:
 		return nil, s3err.MalformedXML.New()
 	case len(doc.All("Rule")) > maxRules:
 		return nil, s3err.InvalidArgument.WithMessage("The configuration has %d rules, and the limit is %d.", len(doc.All("Rule")), maxRules)
@@ -107,8 +107,8 @@ func parseReplication(text []byte) (*replication.Config, error) {
 
 func parseReplicationRule(e *document.Element) (r replication.Rule, err error) {
 	to, filter := e.Child("Destination"), e.Child("Filter")
-	known := []string{"ID", "Priority", "Prefix", "Filter", "Status", "SourceSelectionCriteria", "ExistingObjectReplication", "Destination", "DeleteMarkerReplication", "DeleteReplication"}
-	if !e.Only(known...) || to == nil || to.Child("Bucket") == nil || filter != nil && e.All("Prefix") != nil {
+	hasTwoFilters := filter != nil && e.All("Prefix") != nil
+	if to == nil || to.Child("Bucket") == nil || hasTwoFilters {
 		return r, s3err.MalformedXML.New()
 	}
 	isOn := func(e *document.Element, def bool) bool {
@@ -153,9 +153,7 @@ func parseReplicationFilter(filter *document.Element, r *replication.Rule) error
 	var elements []*document.Element
 	for _, e := range parents {
 		prefix, _ := e.Value("Prefix")
-		isFlat := e == filter || e.All("And") == nil
-		hasTwoPrefixes := len(e.All("Prefix")) > 1 || prefix != "" && r.Prefix != ""
-		if isKnown := e.Only("Prefix", "Tag", "And") && strings.TrimSpace(e.Text) == ""; !isKnown || !isFlat || hasTwoPrefixes {
+		if prefix != "" && r.Prefix != "" {
 			return s3err.MalformedXML.New()
 		}
 		r.Prefix = cmp.Or(prefix, r.Prefix)

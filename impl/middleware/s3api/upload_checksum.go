@@ -94,16 +94,20 @@ func (s *checksummer) addPartChecksums(rows []partRow, algorithm string) error {
 // object. They do not describe the request body.
 type expectedObject struct{ sum, kind, size string }
 
-func takeExpectedObject(h http.Header) (p expectedObject) {
+func takeExpectedObject(h http.Header) (p expectedObject, err error) {
 	for name := range h {
 		algorithm, ok := strings.CutPrefix(name, checksumHeaderPrefix)
-		if ok && name != checksumAlgorithmHeader && name != checksumTypeHeader {
-			p.sum = strings.ToLower(algorithm) + "=" + h.Get(name)
-			h.Del(name)
+		if !ok || name == checksumAlgorithmHeader || name == checksumTypeHeader {
+			continue
 		}
+		if p.sum != "" {
+			return p, s3err.InvalidRequest.WithMessage("Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.")
+		}
+		p.sum = strings.ToLower(algorithm) + "=" + h.Get(name)
+		h.Del(name)
 	}
 	p.kind, p.size = h.Get(checksumTypeHeader), h.Get("X-Amz-Mp-Object-Size")
-	return p
+	return p, nil
 }
 
 // completedChecksum returns the checksum of the completed object and, if it has one, its size.
@@ -121,7 +125,8 @@ func (h *completeHandler) completedChecksum(u *upload, pieces []manifestPart) (s
 	if algorithm == "" && h.expected.kind == "" {
 		algorithm, kind = h.sums.partAlgorithm(u, ""), payload.FullObject
 	}
-	if algorithm == "" && h.expected.size == "" {
+	listsChecksums := slices.ContainsFunc(pieces, func(p manifestPart) bool { return p.claimedChecksums() != nil })
+	if algorithm == "" && h.expected.size == "" && !listsChecksums {
 		return "", 0, nil
 	}
 	parts, err := h.sums.headParts(pieces, algorithm)

@@ -102,6 +102,9 @@ func (h *multipartHandler) listParts() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.checkRepeatedConditions(u); err != nil {
+		return nil, err
+	}
 	limit, err := c.intParam("max-parts", min(1000, c.maxPartsListing), c.maxPartsListing)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package s3api
 
 import (
+	"cmp"
 	"encoding/xml"
 	"net/http"
 	"strconv"
@@ -74,7 +75,7 @@ func (h *multipartHandler) createMultipartUpload() (*web.Response, error) {
 	if err := h.tags.setObjectTags(r); err != nil {
 		return nil, err
 	}
-	if err := h.setUploadChecksum(r); err != nil {
+	if err := cmp.Or(h.setUploadChecksum(r), c.setUploadConditions(r)); err != nil {
 		return nil, err
 	}
 	if err := h.locks.setObjectLock(r); err != nil {
@@ -134,7 +135,7 @@ func (h *multipartHandler) uploadPart() (*web.Response, error) {
 	if locked && c.header.Get("X-Delete-At")+c.header.Get("X-Delete-After") != "" {
 		return nil, s3err.NotImplemented.WithMessage("Parts cannot expire in a bucket with object lock.")
 	}
-	if err := c.checkUploadEncryption(u); err != nil {
+	if err := cmp.Or(c.checkUploadEncryption(u), h.checkRepeatedHeaders(u), c.checkRepeatedConditions(u)); err != nil {
 		return nil, err
 	}
 	guard := h.guardPart(u, part)

@@ -19,7 +19,8 @@ func TestVersionIDIsCheckedAfterAuthorization(t *testing.T) {
 					{"GET", "attributes&"}, {"GET", "retention&"}, {"GET", "legal-hold&"},
 				} {
 					status := func(version string) int {
-						return w.as(user, op[0], bucket+"/o?"+op[1]+version, "", "X-Amz-Object-Attributes", "ETag").Status
+						headers := map[string][]string{"attributes&": {"X-Amz-Object-Attributes", "ETag"}}
+						return w.as(user, op[0], bucket+"/o?"+op[1]+version, "", headers[op[1]]...).Status
 					}
 					want := 403
 					if bucket == "/missing" {

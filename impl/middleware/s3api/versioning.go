@@ -77,7 +77,7 @@ func (h *versioningHandler) putBucketVersioning() (*web.Response, error) {
 		return nil, err
 	}
 	status := doc.TrimmedValue("Status")
-	if status != "Enabled" && status != "Suspended" || !doc.Only("Status", "MfaDelete") {
+	if status != "Enabled" && status != "Suspended" {
 		return nil, s3err.MalformedXML.New()
 	}
 	if v := doc.TrimmedValue("MfaDelete"); v != "" && v != "Disabled" {

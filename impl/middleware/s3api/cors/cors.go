@@ -46,7 +46,7 @@ func Parse(text []byte) (*Rules, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n := len(doc.Children); n == 0 || n > maxRules || !doc.Only("CORSRule") {
+	if n := len(doc.Children); n == 0 || n > maxRules {
 		return nil, s3err.MalformedXML.New()
 	}
 	rules := &Rules{}
@@ -71,8 +71,7 @@ func parseRule(e *document.Element) (r Rule, err error) {
 		ID: e.TrimmedValue("ID"), Headers: words("AllowedHeader"), Methods: words("AllowedMethod"),
 		Origins: words("AllowedOrigin"), Expose: words("ExposeHeader"),
 	}
-	if !e.Only("ID", "AllowedHeader", "AllowedMethod", "AllowedOrigin", "ExposeHeader", "MaxAgeSeconds") ||
-		len(r.Methods) == 0 || len(r.Origins) == 0 || len(r.ID) > maxID {
+	if len(r.Methods) == 0 || len(r.Origins) == 0 || len(r.ID) > maxID {
 		return r, s3err.MalformedXML.New()
 	}
 	if v, given := e.Value("MaxAgeSeconds"); given {

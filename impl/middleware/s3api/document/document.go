@@ -2,7 +2,7 @@
 //
 // A document is parsed entirely, within limits, into plain elements. Entities that it declares
 // always expand to nothing, so no document can refer to a file or grow. Namespaces are
-// ignored: clients send Amazon's or none.
+// ignored: clients send Amazon's or none. An element that apus would not apply is an error.
 //
 // Parsing takes linear time, and stops as soon as a document exceeds a limit on its depth, the
 // number of its elements or the length of a token.
@@ -39,7 +39,7 @@ type Element struct {
 	Children []*Element
 }
 
-// Parse parses a document whose root has the given name.
+// Parse parses a document whose root has the given name, and refuses content that schemas does not declare.
 func Parse(text []byte, root string) (*Element, error) { return ParseList(text, root, defaultItems) }
 
 // ParseList is like Parse for a document with up to maxItems list items, such as parts. The
@@ -52,7 +52,7 @@ func ParseList(text []byte, root string, maxItems int) (*Element, error) {
 		in.limit = in.offset + maxText
 		token, err := dec.Token()
 		if err == io.EOF && b.top != nil && b.depth == 0 {
-			return b.top, nil
+			return b.top, schemas[root].check(b.top)
 		}
 		ok := err == nil
 		switch t := token.(type) {
@@ -208,25 +208,6 @@ func newElement(t xml.StartElement) *Element {
 		e.Attr[a.Name.Local] = a.Value
 	}
 	return e
-}
-
-// Flat reports whether no child has children or attributes, which a caller that reads their text would ignore.
-func (e *Element) Flat() bool {
-	return !slices.ContainsFunc(e.Children, func(c *Element) bool { return len(c.Children)+len(c.Attr) > 0 })
-}
-
-// Only reports whether all children have one of these names.
-func (e *Element) Only(names ...string) bool {
-next:
-	for _, c := range e.Children {
-		for _, n := range names {
-			if c.Name == n {
-				continue next
-			}
-		}
-		return false
-	}
-	return true
 }
 
 // Child returns the only child with this name, or nil if there is none or there are several.

@@ -12,7 +12,7 @@ func TestParse(t *testing.T) {
 	e, err := document.Parse([]byte(`<?xml version="1.0"?>
 <!-- said -->
 <Delete xmlns="http://s3.amazonaws.com/doc/2006-03-01/" xmlns:x="u"><Quiet> true </Quiet>
-<Object x:type="y"><Key> a &lt;&#x41;</Key></Object><Object><Key>b</Key></Object></Delete>`), "Delete")
+<Object><Key> a &lt;&#x41;</Key></Object><Object><Key>b</Key></Object></Delete>`), "Delete")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,18 +20,30 @@ func TestParse(t *testing.T) {
 	if key, ok := objects[0].Value("Key"); e.TrimmedValue("Quiet") != "true" || len(objects) != 2 || key != " a <A" || !ok {
 		t.Errorf("%+v", objects[0])
 	}
-	if objects[0].Attr["type"] != "y" || len(objects[0].Attr) != 1 || e.Child("Object") != nil || e.Attr != nil {
+	if e.Child("Object") != nil || e.Attr != nil {
 		t.Errorf("%+v", objects[0])
 	}
-	if e.Only("Object") || !e.Only("Object", "Quiet") {
-		t.Error("names of children")
+}
+
+func TestUndeclaredContent(t *testing.T) {
+	for inner, want := range map[string]string{
+		`<Grant><Grantee xmlns:x="u" x:type="Group"><URI>u</URI></Grantee></Grant>`: "",
+		`<Grant type="Group"/>`:                         "Grant cannot have attributes",
+		`<Grant>READ</Grant>`:                           "Grant cannot have text",
+		`<Grant><Until/></Grant>`:                       "Grant cannot have the element Until",
+		`<Grant><Permission><ID/></Permission></Grant>`: "Permission cannot have the element ID",
+	} {
+		_, err := document.Parse([]byte("<AccessControlPolicy><AccessControlList>"+inner+"</AccessControlList></AccessControlPolicy>"), "AccessControlPolicy")
+		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v", inner, err)
+		}
 	}
 }
 
 // Declared entities are never resolved or expanded.
 func TestEntities(t *testing.T) {
-	e, err := document.Parse([]byte(`<!DOCTYPE x [<!ENTITY a "aaaa"><!ENTITY e SYSTEM "file:///etc/passwd">]><AccessControlPolicy>b&a;&e;</AccessControlPolicy>`), "AccessControlPolicy")
-	if err != nil || e.Text != "b" {
+	e, err := document.Parse([]byte(`<!DOCTYPE x [<!ENTITY a "aaaa"><!ENTITY e SYSTEM "file:///etc/passwd">]><AccessControlPolicy><Owner><ID>b&a;&e;</ID></Owner></AccessControlPolicy>`), "AccessControlPolicy")
+	if err != nil || e.Child("Owner").TrimmedValue("ID") != "b" {
 		t.Errorf("%+v %v", e, err)
 	}
 }
@@ -49,7 +61,7 @@ func TestLimits(t *testing.T) {
 		ok    bool
 	}{
 		"the longest list":     {strings.Repeat(object, 10_000), true},
-		"text cut by comments": {strings.Repeat("b<!---->", 1000), true},
+		"text cut by comments": {"<Quiet>" + strings.Repeat("b<!---->", 1000) + "</Quiet>", true},
 		"too many elements":    {strings.Repeat("<Object/>", 70_000), false},
 		"too many comments":    {strings.Repeat("<!---->", 400_000), false},
 		"unknown elements":     {distinct("<a%d/>", 33), false},

@@ -268,7 +268,7 @@ func Parse(text []byte) (*List, error) {
 		return nil, s3err.MalformedACL.New()
 	}
 	owner, all := doc.Child("Owner"), doc.Child("AccessControlList")
-	if owner == nil || all == nil || idOf(owner) == "" || !all.Only("Grant") {
+	if owner == nil || all == nil || idOf(owner) == "" {
 		return nil, s3err.MalformedACL.New()
 	}
 	l := &List{Owner: idOf(owner)}

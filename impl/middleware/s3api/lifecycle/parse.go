@@ -1,9 +1,7 @@
 package lifecycle
 
 import (
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 	"uuid"
 
@@ -23,7 +21,7 @@ func Parse(text []byte) (*Rules, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n := len(doc.Children); n == 0 || n > maxRules || !doc.Only("Rule") || hasMisplacedContent(doc) {
+	if n := len(doc.Children); n == 0 || n > maxRules {
 		return nil, s3err.MalformedXML.New()
 	}
 	rules := &Rules{}
@@ -42,20 +40,6 @@ func Parse(text []byte) (*Rules, error) {
 	return rules, nil
 }
 
-// hasMisplacedContent reports whether the tree has attributes below the root, text in a container element or children
-// in a leaf. Ignoring them could make a filter match everything.
-func hasMisplacedContent(e *document.Element) bool {
-	if len(e.Attr) > 0 && e.Name != "LifecycleConfiguration" {
-		return true
-	}
-	switch e.Name {
-	case "LifecycleConfiguration", "Rule", "Filter", "And", "Tag", "Expiration", "NoncurrentVersionExpiration",
-		"AbortIncompleteMultipartUpload", "Transition", "NoncurrentVersionTransition":
-		return strings.TrimSpace(e.Text) != "" || slices.ContainsFunc(e.Children, hasMisplacedContent)
-	}
-	return len(e.Children) > 0
-}
-
 func parseRule(e *document.Element) (rule Rule, err error) {
 	for _, name := range [...]string{"Transition", "NoncurrentVersionTransition"} {
 		if all := e.All(name); len(all) > 0 {
@@ -69,8 +53,7 @@ func parseRule(e *document.Element) (rule Rule, err error) {
 	filter := e.Child("Filter")
 	prefix, hasPrefix := e.Value("Prefix")
 	switch {
-	case !e.Only("ID", "Prefix", "Filter", "Status", "Expiration", "NoncurrentVersionExpiration", "AbortIncompleteMultipartUpload"),
-		rule.Status != enabled && rule.Status != disabled, hasPrefix == (filter != nil):
+	case rule.Status != enabled && rule.Status != disabled, hasPrefix == (filter != nil):
 		return rule, s3err.MalformedXML.New()
 	case len(rule.ID) > maxID:
 		return rule, s3err.InvalidArgument.WithMessage("ID length should not exceed allowed limit of %d", maxID)
@@ -93,7 +76,7 @@ func (rule *Rule) parseActions(e *document.Element) (err error) {
 	}
 	if x := e.Child("NoncurrentVersionExpiration"); x != nil {
 		rule.Noncurrent = &Noncurrent{}
-		if !x.Only("NoncurrentDays", "NewerNoncurrentVersions") || x.Child("NoncurrentDays") == nil {
+		if x.Child("NoncurrentDays") == nil {
 			return s3err.MalformedXML.New()
 		}
 		if err = parsePositive(x, "NoncurrentDays", &rule.Noncurrent.Days); err == nil {
@@ -102,7 +85,7 @@ func (rule *Rule) parseActions(e *document.Element) (err error) {
 	}
 	if x := e.Child("AbortIncompleteMultipartUpload"); x != nil && err == nil {
 		rule.Abort = &Abort{}
-		if !x.Only("DaysAfterInitiation") || x.Child("DaysAfterInitiation") == nil {
+		if x.Child("DaysAfterInitiation") == nil {
 			return s3err.MalformedXML.New()
 		}
 		err = parsePositive(x, "DaysAfterInitiation", &rule.Abort.Days)
@@ -122,7 +105,7 @@ func (rule *Rule) parseActions(e *document.Element) (err error) {
 
 func parseExpiration(e *document.Element) (*Expiration, error) {
 	x := &Expiration{}
-	if len(e.Children) != 1 || !e.Only("Days", "Date", "ExpiredObjectDeleteMarker") {
+	if len(e.Children) != 1 {
 		return nil, s3err.MalformedXML.New()
 	}
 	var err error
@@ -181,8 +164,7 @@ func parsePositive(e *document.Element, name string, to *int) error {
 
 func parseFilter(e *document.Element, inAnd bool) (f *Filter, err error) {
 	f = &Filter{}
-	if !e.Only("Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan", "And") || !inAnd && len(e.Children) > 1 ||
-		inAnd && (len(e.Children) < 2 || len(e.All("And")) > 0) {
+	if isConjunction := len(e.Children) > 1; isConjunction != inAnd {
 		return nil, s3err.MalformedXML.New()
 	}
 	if and := e.Child("And"); and != nil {

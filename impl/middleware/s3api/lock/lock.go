@@ -56,9 +56,6 @@ func Parse(text []byte, now time.Time) (objectlock.Retention, error) {
 	if err != nil {
 		return objectlock.Retention{}, err
 	}
-	if !doc.Only("Mode", "RetainUntilDate") {
-		return objectlock.Retention{}, s3err.MalformedXML.New()
-	}
 	if len(doc.Children) == 0 {
 		return objectlock.Retention{}, nil
 	}
@@ -82,21 +79,21 @@ func ParseRule(text []byte) (Rule, error) {
 	if err != nil {
 		return Rule{}, err
 	}
-	if doc.TrimmedValue("ObjectLockEnabled") != "Enabled" || !doc.Only("ObjectLockEnabled", "Rule") {
+	if doc.TrimmedValue("ObjectLockEnabled") != "Enabled" {
 		return Rule{}, s3err.MalformedXML.New()
 	}
 	if len(doc.All("Rule")) == 0 {
 		return Rule{}, nil
 	}
 	rule := doc.Child("Rule")
-	if rule == nil || !rule.Only("DefaultRetention") || rule.Child("DefaultRetention") == nil {
+	if rule == nil || rule.Child("DefaultRetention") == nil {
 		return Rule{}, s3err.MalformedXML.New()
 	}
 	e := rule.Child("DefaultRetention")
 	r := Rule{Mode: e.TrimmedValue("Mode")}
 	days, hasDays := e.Value("Days")
 	years, hasYears := e.Value("Years")
-	if r.Mode != Governance && r.Mode != Compliance || hasDays == hasYears || !e.Only("Mode", "Days", "Years") {
+	if r.Mode != Governance && r.Mode != Compliance || hasDays == hasYears {
 		return r, s3err.MalformedXML.New()
 	}
 	n, err := strconv.Atoi(strings.TrimSpace(days + years))

@@ -18,6 +18,11 @@ func AlgorithmNames() string {
 	return strings.ToUpper(strings.Join(slices.Sorted(maps.Keys(algorithms)), ", "))
 }
 
+// IsEmptyChecksum reports whether value is the checksum of no data.
+func IsEmptyChecksum(algorithm, value string) bool {
+	return Supported(algorithm) && value == base64.StdEncoding.EncodeToString(algorithms[algorithm]().Sum(nil))
+}
+
 // Unverified returns a Payload for data that has nothing to verify, such as the source of a copy.
 func Unverified(data io.Reader, length int64) *Payload { return &Payload{in: data, left: length} }
 

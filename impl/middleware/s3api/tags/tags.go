@@ -41,7 +41,7 @@ func Parse(text []byte, limit int) (List, error) {
 		return nil, err
 	}
 	set := doc.Child("TagSet")
-	if set == nil || !doc.Only("TagSet") || !set.Only("Tag") {
+	if set == nil {
 		return nil, s3err.MalformedXML.New()
 	}
 	return Read(set.Children, limit)
@@ -53,7 +53,7 @@ func Read(elements []*document.Element, limit int) (List, error) {
 	for _, e := range elements {
 		key, ok := e.Value("Key")
 		value, has := e.Value("Value")
-		if !ok || !has || !e.Only("Key", "Value") {
+		if !ok || !has {
 			return nil, s3err.MalformedXML.New()
 		}
 		list = append(list, Tag{key, value})

@@ -1,0 +1,25 @@
+package s3
+
+func droppedInputCases() []Case {
+	const f = "input that cannot be ignored"
+	return []Case{
+		{"input-get-part", "GET", "object", f, "GetPart returns the part or an error, never the object that the upload will replace", func(e *Env) {
+			b := e.bucket()
+			e.put(b, "o", "old")
+			u := e.upload(b, "o")
+			u.part(1, "new")
+			if r := u.do("GET", query("part"), partNumber(1)).status(200, 206, 400, 501); r.code < 300 {
+				r.wantBody("new")
+			}
+		}},
+		{"input-condition", "PUT", "object", f, "a change of tags with a false condition fails", func(e *Env) {
+			p := e.object("x")
+			e.do("PUT", p, query("tagging"), tags("a=b"), hdr("If-Match", etag("other"))).status(400, 412, 501)
+		}},
+		{"input-version", "PUT", "object", f, "an upload that names a version is refused", func(e *Env) {
+			p := e.object("kept")
+			e.do("PUT", p, query("versionId=null"), body("new")).status(400, 501)
+			e.do("GET", p).status(200).wantBody("kept")
+		}},
+	}
+}
