@@ -21,9 +21,15 @@ func knownDifferences() []knownDifference {
 // differs is the outcome of a test that fails because of a known difference.
 const differs = "differs"
 
-// classify changes the outcome of an expected failure to differs. A test that fails in any
-// other way remains failed.
+// unknownParameter begins the error of a boto3 that is older than a test, and has sent nothing.
+const unknownParameter = "botocore.exceptions.ParamValidationError: Parameter validation failed: Unknown parameter in input: "
+
+// classify changes the outcome of an expected failure to differs, and that of a test which boto3 cannot run to skipped.
+// A test that fails in any other way remains failed.
 func classify(r result) result {
+	if r.outcome == "failed" && strings.HasPrefix(r.reason, unknownParameter) {
+		return result{"skipped", r.id, r.reason}
+	}
 	for _, p := range knownDifferences() {
 		if r.outcome == "failed" && strings.HasPrefix(r.id, "test/functional/") &&
 			strings.HasSuffix(r.id, "::"+p.test) && strings.HasPrefix(r.reason, "AssertionError: "+p.failure) {

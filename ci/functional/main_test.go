@@ -15,6 +15,7 @@ func TestClassify(t *testing.T) {
 		{result{"failed", id, "AssertionError: 200 != 501"}, differs},
 		{result{"failed", id, "AssertionError: 500 != 501"}, "failed"},
 		{result{"failed", id + "_too", "AssertionError: 200 != 501"}, "failed"},
+		{result{"failed", id, unknownParameter + `"IfNoneMatch"`}, "skipped"},
 		{result{"passed", id, ""}, "passed"},
 	} {
 		require.Equal(t, c.want, classify(c.in).outcome, "%+v", c.in)

@@ -37,6 +37,23 @@ def pytest_runtest_protocol(item, nextitem):
     signal.setitimer(signal.ITIMER_REAL, 0)
 
 
+def pytest_collection_finish():
+    """Repairs Signature Version 2 in the botocore of Debian 12.
+
+    It signs /bucket?acl as /bucket?acl?acl, which no server accepts.
+    """
+    # Importing botocore before the tests have patched the sockets would break it.
+    auth = sys.modules.get('botocore.auth')
+    if auth is None:
+        return
+    original = auth.HmacV1Auth.canonical_resource
+
+    def canonical_resource(self, split, auth_path=None):
+        return original(self, split, auth_path and auth_path.partition('?')[0])
+
+    auth.HmacV1Auth.canonical_resource = canonical_resource
+
+
 def _reason(report):
     crash = getattr(report.longrepr, 'reprcrash', None)
     if crash is not None:
