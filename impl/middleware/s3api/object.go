@@ -29,6 +29,11 @@ type objectHandler struct {
 // getObject serves GetObject and HeadObject, for an object, a version or a part.
 func (h *objectHandler) getObject() (*web.Response, error) {
 	c := h.call
+	if c.client.Method == http.MethodGet && c.sig.Version == 4 { // in a presigned URL, Amazon checks this only for GetObject
+		if err := c.sig.Content.CheckFormat(); err != nil {
+			return nil, err
+		}
+	}
 	part, err := c.partNumber("", false)
 	if err != nil {
 		return nil, err

@@ -152,7 +152,7 @@ var table = map[Code]codeInfo{
 	NoSuchObjectLockConfiguration:     {http.StatusNotFound, "The specified object does not have a ObjectLock configuration", ""},
 	NoSuchPublicAccessBlock:           {http.StatusNotFound, "The public access block configuration was not found", ""},
 	NoSuchTagSet:                      {http.StatusNotFound, "The TagSet does not exist", ""},
-	NoSuchUpload:                      {http.StatusNotFound, "The specified multipart upload does not exist. The upload ID might be invalid, or the multipart upload might have been aborted or completed.", ""},
+	NoSuchUpload:                      {http.StatusNotFound, "The specified upload does not exist. The upload ID may be invalid, or the upload may have been aborted or completed.", ""},
 	NoSuchVersion:                     {http.StatusNotFound, "The specified version does not exist.", ""},
 	NoSuchWebsiteConfiguration:        {http.StatusNotFound, "The specified bucket does not have a website configuration", ""},
 	NotImplemented:                    {http.StatusNotImplemented, "Not implemented.", ""},

@@ -48,12 +48,23 @@ func (r *request) content(mayStream bool) (Content, *s3err.Error) {
 	switch {
 	case streams:
 		return r.stream(c, mayStream)
-	case !mayStream || sum == Unsigned || isHash(sum):
+	case !mayStream:
 		return c, nil
 	case sum == "":
 		return c, s3err.InvalidRequest.WithMessage("Missing required header for this request: x-amz-content-sha256")
 	}
-	return c, s3err.Argument("x-amz-content-sha256", sum, "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, "+
+	return c, c.CheckFormat()
+}
+
+// CheckFormat returns an error if X-Amz-Content-Sha256 is present, but neither a hash nor the name of a payload mode.
+func (c Content) CheckFormat() *s3err.Error {
+	if _, streams := streamingModes[c.Sum]; streams || c.Sum == Unsigned {
+		return nil
+	}
+	if c.Sum == "" || isHash(c.Sum) {
+		return nil
+	}
+	return s3err.Argument("x-amz-content-sha256", c.Sum, "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, "+
 		"STREAMING-UNSIGNED-PAYLOAD-TRAILER, STREAMING-AWS4-HMAC-SHA256-PAYLOAD, "+
 		"STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER or a valid sha256 value.")
 }
