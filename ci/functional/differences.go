@@ -2,7 +2,8 @@ package main
 
 import "strings"
 
-// knownDifference is a test that expects a feature that apus implements to be rejected, or a bug of Swift that apus does not have.
+// knownDifference is a test that expects a feature that apus implements to be rejected, a bug of Swift that apus
+// does not have, or a request that the installed boto3 does not send.
 type knownDifference struct {
 	test    string // function name, in any class
 	failure string // the beginning of the assertion that fails against apus
@@ -15,6 +16,10 @@ func knownDifferences() []knownDifference {
 		{"test_complete_multi_upload_conditional", "404 != 501", "If-Match is evaluated, and the object does not exist"},
 		{"test_put_object_conditional_requests", "200 != 501", "If-None-Match is evaluated, and the condition holds"},
 		{"test_list_marker_and_version_marker_is_null", "Lists differ: [{'bytes': 8,", "the current version has is_latest, which Swift's bug 2147042 omits"},
+		{
+			"test_different_checksum_requested", "'Expe[17 chars]amz-checksum- header. Multiple checksum Types",
+			"without TLS, a boto3 before 1.36 sends a second header instead of a trailer, and Swift has this message for that too",
+		},
 	}
 }
 
@@ -31,8 +36,7 @@ func classify(r result) result {
 		return result{"skipped", r.id, r.reason}
 	}
 	for _, p := range knownDifferences() {
-		if r.outcome == "failed" && strings.HasPrefix(r.id, "test/functional/") &&
-			strings.HasSuffix(r.id, "::"+p.test) && strings.HasPrefix(r.reason, "AssertionError: "+p.failure) {
+		if r.outcome == "failed" && strings.HasSuffix(r.id, "::"+p.test) && strings.HasPrefix(r.reason, "AssertionError: "+p.failure) {
 			return result{differs, r.id, p.why}
 		}
 	}
