@@ -40,7 +40,7 @@ def pytest_runtest_protocol(item, nextitem):
 def pytest_collection_finish():
     """Repairs Signature Version 2 in the botocore of Debian 12.
 
-    It signs /bucket?acl as /bucket?acl?acl, which no server accepts.
+    For ?acl it signs /bucket?acl?acl, where later versions sign /bucket/?acl.
     """
     # Importing botocore before the tests have patched the sockets would break it.
     auth = sys.modules.get('botocore.auth')
@@ -49,7 +49,11 @@ def pytest_collection_finish():
     original = auth.HmacV1Auth.canonical_resource
 
     def canonical_resource(self, split, auth_path=None):
-        return original(self, split, auth_path and auth_path.partition('?')[0])
+        if auth_path and '?' in auth_path:
+            auth_path = auth_path.partition('?')[0]
+            if auth_path.count('/') == 1:  # the name of a bucket is signed with a slash
+                auth_path += '/'
+        return original(self, split, auth_path)
 
     auth.HmacV1Auth.canonical_resource = canonical_resource
 
