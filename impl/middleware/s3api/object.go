@@ -29,6 +29,11 @@ type objectHandler struct {
 // getObject serves GetObject and HeadObject, for an object, a version or a part.
 func (h *objectHandler) getObject() (*web.Response, error) {
 	c := h.call
+	if c.client.Method == http.MethodGet && c.sig.Version == 4 { // in a presigned URL, Amazon checks this only for GetObject
+		if err := c.sig.Content.CheckFormat(); err != nil {
+			return nil, err
+		}
+	}
 	part, err := c.partNumber("", false)
 	if err != nil {
 		return nil, err
@@ -178,7 +183,11 @@ func (h *objectHandler) putObject() (*web.Response, error) {
 	if err := h.config.noteMutableMeta(r); err != nil {
 		return nil, err
 	}
-	resp, err := h.writer.store(r, h.sums.defaultAlgorithm())
+	algorithm, err := h.sums.objectAlgorithm()
+	if err != nil {
+		return nil, err
+	}
+	resp, err := h.writer.store(r, algorithm)
 	if err != nil {
 		return nil, err
 	}
