@@ -113,6 +113,14 @@ func TestConditionOfCreateMultipartUploadBindsTheCompletion(t *testing.T) {
 	w.fails("NotImplemented", "POST", "/bucket/o?uploads", "", "If-Match", `"secret"`)
 }
 
+func TestCompletionCannotMakeAnUploadPrivate(t *testing.T) {
+	w := newWorld(t, "", "bucket")
+	list, id := w.uploadParts("/bucket/o", nil, "part")
+	w.fails("InvalidRequest", "POST", "/bucket/o?uploadId="+id, list, "X-Amz-Acl", "private")
+	list, id = w.uploadParts("/bucket/o", []string{"X-Amz-Acl", "private"}, "part")
+	w.ok("POST", "/bucket/o?uploadId="+id, list, "X-Amz-Acl", "private")
+}
+
 func TestConditionOfAbortMultipartUpload(t *testing.T) {
 	filtertest.TrackBodies(t)
 	for _, options := range []string{"round_up_last_modified = yes", "round_up_last_modified = no"} {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/web"
 )
@@ -66,6 +67,7 @@ func (h *multipartHandler) checkRepeatedHeaders(u *upload) error {
 		{lockModeHeader, retentionMeta, h.locks.setObjectLock},
 		{lockUntilHeader, retentionMeta, h.locks.setObjectLock},
 		{lockHoldHeader, holdMeta, h.locks.setObjectLock},
+		{"X-Amz-Acl", access.PrivateHeader, h.acls.applyCannedACL},
 		{"X-Amz-Acl", "", h.acls.setUploadGrants},
 		{"X-Amz-Grant-", "", h.acls.setUploadGrants},
 	} {
