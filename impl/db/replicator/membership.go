@@ -181,6 +181,7 @@ func (p *pass) advance(ctx context.Context, self *ring.Device, number uint32, do
 func (p *pass) maintainer(ctx context.Context, self *ring.Device, partition uint32, down map[string]bool) *caspaxos.Maintainer {
 	m := &caspaxos.Maintainer{Ring: p.ring.Info().Version, Self: self.ID, Bootstrap: true, Others: p.ring.NonPrimaryIDs(partition)}
 	m.IDs, m.Address, m.Absences = voterindex.PrimaryIDs(p.ring, partition), p.ring.Location, &p.tracker.Absences
+	m.Meta = func(id int) string { return p.ring.Slots()[id].Meta }
 	m.Send = func(id int, req *caspaxos.Request) (a caspaxos.Response, ok bool) {
 		if req.Device, req.Power = id, p.ring.PartPower(); id == self.ID {
 			a, err := p.voters(self).Vote(partitionName(partition), req)

@@ -109,10 +109,20 @@
 // otherwise the handover completes. The heir has every write and promise for which the incumbent has voted, and every
 // other write is on a majority without it. That holds only for the first incarnation of the heir to vote, which
 // [Handover] names. Several incumbents take turns. The members replace one without a handover if it has left the ring,
-// lost its vote, runs an earlier release, or has not responded for [MaxAbsence]. A member of an earlier release does so at once.
+// has lost its vote, or runs an earlier release. A member of an earlier release does so at once.
 //
 // Only voters name the incumbents, so a proxy needs one among the primaries of its ring. With one device down it has
 // one, unless two replicas of three are moving. An incumbent gets the writes of proxies, but nothing from replicators.
+//
+// # An incumbent that is away
+//
+// An incumbent that does not respond stays a member, so that it votes as soon as it returns. After [MaxAbsence], or when the
+// ring says so ([MetaAway], [MetaGivenUp]), another member takes over. It takes step 2 with its own data, and moves the members
+// as in step 3. A quorum of them then catches up the heir, each in its replicator's next pass.
+//
+// The new configuration names the [Handover] like any other. If the incumbent returns before the heir votes, it therefore retires
+// and catches up the heir alone. Should another member fail in that time, requests fail until the incumbent's replicator has
+// done so.
 //
 // # Growing from one replica
 //

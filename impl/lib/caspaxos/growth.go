@@ -11,7 +11,7 @@ import (
 // MinGroup is the least number of voters that survives the loss of one.
 const MinGroup = 3
 
-// ErrGrowth marks the failure of a transfer to a recruit, which a later call of Maintainer.Advance repeats.
+// ErrGrowth marks the failure of a transfer to a recruit or an heir, which a later call of Maintainer.Advance repeats.
 var ErrGrowth = errors.New("the partition cannot get further voters yet")
 
 // SoleVoter returns the only member of r, if that is one of several primaries.

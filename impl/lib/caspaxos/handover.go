@@ -122,25 +122,39 @@ func (v *Votes) heirOf(incumbent int) (heir int, ready bool) {
 
 // handOver copies the local data to the heir, and only then proposes the configuration that has it.
 func (m *Maintainer) handOver(heir int, sync Sync) (needed bool, err error) {
-	before, ok := m.Send(heir, &Request{Op: OpInit, By: rand.Text()})
+	to, ok, err := m.prepareHeir(heir, sync)
 	if !ok {
-		return true, nil
-	}
-	if err := sync(heir, false); err != nil && !errors.Is(err, ErrUnreadable) {
 		return true, err
-	}
-	if after, _ := m.Send(heir, &Request{Op: OpQuery}); after.Incarnation != before.Incarnation {
-		return true, nil
 	}
 	votes := m.poll() // after the heir's incarnation is known; see Handover.To
 	if again, ready := votes.heirOf(m.Self); !ready || again != heir {
 		return true, nil
 	}
-	latest := votes.Latest()
-	next := votes.withPrimary(heir).successor(latest)
-	next.Handover = &Handover{From: Member{m.Self, latest.incarnation(m.Self)}, To: Member{heir, before.Incarnation}}
-	next.Arrival = &Arrival{ID: heir, Address: m.Address(heir)}
-	return m.retire(next, sync)
+	return m.retire(m.withHeir(votes, to), sync)
+}
+
+// prepareHeir copies the local data to an heir, and returns the incarnation that has received it.
+func (m *Maintainer) prepareHeir(heir int, sync Sync) (to Member, ok bool, err error) {
+	before, ok := m.Send(heir, &Request{Op: OpInit, By: rand.Text()})
+	if !ok {
+		return to, false, nil
+	}
+	if err := sync(heir, false); err != nil && !errors.Is(err, ErrUnreadable) {
+		return to, false, err
+	}
+	after, _ := m.Send(heir, &Request{Op: OpQuery})
+	return Member{heir, before.Incarnation}, after.Incarnation == before.Incarnation, nil
+}
+
+// withHeir returns the next configuration, in which an heir has the place of its incumbent.
+func (m *Maintainer) withHeir(votes *Votes, heir Member) Config {
+	latest, incumbent := votes.Latest(), votes.substitutes[heir.ID]
+	next := votes.withPrimary(heir.ID).successor(latest)
+	if from := (Member{incumbent, latest.incarnation(incumbent)}); from.Incarnation != "" {
+		next.Handover = &Handover{From: from, To: heir}
+	}
+	next.Arrival = &Arrival{ID: heir.ID, Address: m.Address(heir.ID)}
+	return next
 }
 
 // retire moves the remaining members to next, and gives up the local vote once they are a majority with it.

@@ -17,6 +17,8 @@ type moving struct {
 	*partition
 	removed [6]bool
 	absent  absentFor
+	meta    [6]string
+	frozen  [6]bool // the device responds only to queries
 	// before, if not nil, is called before each request and each transfer.
 	before func()
 }
@@ -39,8 +41,9 @@ func (p *moving) maintainer(self int) *Maintainer {
 	send := m.Send
 	m.Bootstrap, m.Absences = false, p.absent
 	m.Address = func(id int) string { return map[bool]string{false: fmt.Sprint("device", id)}[p.removed[id]] }
+	m.Meta = func(id int) string { return p.meta[id] }
 	m.Send = func(id int, req *Request) (Response, bool) {
-		if !p.reaches(self, id) {
+		if !p.reaches(self, id) || p.frozen[id] && req.Op != OpQuery {
 			return Response{}, false
 		}
 		return send(id, req)
@@ -150,12 +153,6 @@ func TestReplacementWithoutHandover(t *testing.T) {
 	for name, prepare := range map[string]func(*moving){
 		"removed": func(p *moving) { p.removed[2] = true },
 		"wiped":   func(p *moving) { p.wipe(2) },
-		"absent": func(p *moving) {
-			p.down[2], p.absent = true, absentFor(MaxAbsence-1)
-			p.pass(0)
-			require.Equal(t, [6]int64{1, 1, 1}, p.epochs())
-			p.absent++
-		},
 		"unreadable": func(p *moving) {
 			needed, _ := p.maintainer(2).Leave(func(int, bool) error { return errors.Join(ErrUnreadable, io.EOF) })
 			require.False(t, needed)
@@ -168,6 +165,62 @@ func TestReplacementWithoutHandover(t *testing.T) {
 			p.pass(1)
 			require.Equal(t, Complete, p.condition())
 		})
+	}
+}
+
+func TestWhenMembersTakeOver(t *testing.T) {
+	for name, c := range map[string]struct {
+		meta         string
+		absent       time.Duration
+		down, frozen bool
+		takesOver    bool
+	}{
+		"briefly absent":       {absent: MaxAbsence - 1, down: true},
+		"absent":               {absent: MaxAbsence, down: true, takesOver: true},
+		"frozen":               {frozen: true},
+		"awaited":              {meta: MetaAway, absent: MaxAbsence, down: true},
+		"given up":             {meta: MetaGivenUp, down: true, takesOver: true},
+		"given up, and frozen": {meta: MetaGivenUp, frozen: true, takesOver: true},
+		"given up, but back":   {meta: MetaGivenUp},
+	} {
+		p := move(t, 0, 1, 3)
+		p.meta[2], p.absent, p.down[2], p.frozen[2] = c.meta, absentFor(c.absent), c.down, c.frozen
+		p.pass(0)
+		p.pass(1)
+		require.Equal(t, c.takesOver, p.condition() == Complete, name)
+		require.Equal(t, c.takesOver, !p.maintainer(0).Poll().DependsOn(2), name)
+	}
+}
+
+func TestAbsentIncumbentVotesUntilItsHeirHasTheData(t *testing.T) {
+	p := move(t, 0, 1, 3)
+	p.down[2], p.absent = true, absentFor(MaxAbsence)
+	_, err := p.maintainer(0).Advance(func(int, bool) error { return io.ErrUnexpectedEOF })
+	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+	p.down[2], p.down[0] = false, true
+	require.True(t, p.serves())
+}
+
+// The incumbent returns at each request of a takeover, and another member fails.
+func TestIncumbentCompletesATakeover(t *testing.T) {
+	for victim := range 2 {
+		for returnsAt, reached := 0, true; reached; returnsAt++ {
+			p, requests := move(t, 0, 1, 3), 0
+			p.meta[2], p.down[2] = MetaGivenUp, true
+			p.before = func() {
+				if requests++; requests > returnsAt {
+					p.down[2], p.down[victim] = false, true
+				}
+			}
+			p.pass(0)
+			p.pass(1)
+			reached, p.before = p.down[victim], nil
+			if !p.serves() {
+				require.True(t, p.maintainer(1-victim).Poll().DependsOn(2), "the ring must keep the incumbent")
+				p.pass(2)
+			}
+			require.True(t, p.serves(), "device %d fails at request %d", victim, returnsAt)
+		}
 	}
 }
 
@@ -217,12 +270,18 @@ func FuzzParseSummary(f *testing.F) {
 func (m *model) replicate(yield func(struct{}) bool) {
 	ring, self := len(m.rings)-1-m.rng.IntN(min(2, len(m.rings))), m.rng.IntN(modelDevices)
 	maintainer := &Maintainer{IDs: m.rings[ring], Ring: int64(ring + 1), Self: self, Address: func(id int) string { return fmt.Sprint(id) }}
+	if m.rng.IntN(4) == 0 { // it takes over from any incumbent whose response is lost
+		maintainer.Meta = func(int) string { return MetaGivenUp }
+	}
 	maintainer.Send = func(id int, req *Request) (Response, bool) {
 		handle := func(d *device) Response {
 			req.Device = id
 			a := d.handle(req)
 			if req.Op != OpQuery {
 				m.logf("%d sends %s to %d: %v", self, req.Op, id, a)
+			}
+			if req.Op == OpJoin && a.Done && req.Config.Handover != nil && a.Config.Equal(req.Config) && id == self {
+				m.counts["taken over"]++
 			}
 			if a.Joined && a.Config.handsOver(self, Member{id, a.Incarnation}) && req.Op == OpCatchUp {
 				m.counts["handed over"]++
@@ -295,7 +354,7 @@ func TestHandovers(t *testing.T) {
 		}
 		m.addCounts(counts)
 	}
-	requireCovered(t, counts, "handed over", "used substitutes")
+	requireCovered(t, counts, "handed over", "taken over", "used substitutes")
 }
 
 // votersFor returns the devices that a proxy with a ring asks, once it has seen some votes.

@@ -25,6 +25,8 @@ type Maintainer struct {
 	// Address returns the address of a device, or "" if the ring has none with that ID. If it is nil there are
 	// no handovers, and a displaced member loses its vote at once.
 	Address func(id int) string
+	// Meta, which may be nil, returns the meta field of a device that the ring has.
+	Meta func(id int) string
 	// Absences, which may be nil, must last longer than a pass.
 	Absences Absences
 	// Send sends a request to a device. ok is false if that does not respond.
@@ -43,14 +45,18 @@ var ErrStuck = errors.New("the partition has lost its quorum of voters, or its n
 	"run apus repair-voters")
 
 // Advance moves the voters to the ring's primaries, except for incumbents. It returns those that the local device must catch up.
-// It calls transfer only for the recruits of a sole voter, because requests wait for those.
+// It calls transfer only for devices that need the data before they become members: the recruits of a sole voter, and the heir
+// of an incumbent that has been given up.
 func (m *Maintainer) Advance(transfer Sync) (lagging []Lagging, err error) {
 	votes := m.poll()
 	if r := votes.repairInProgress(); r != nil {
 		return m.continueRepair(votes, r), nil
 	}
-	grows, failed := m.continueGrowth(votes, transfer)
-	if grows {
+	changes, failed := m.continueGrowth(votes, transfer)
+	if !changes {
+		changes, failed = m.takeOver(votes, transfer)
+	}
+	if changes {
 		votes = m.poll()
 	}
 	if lagging, err = m.advance(votes); err == nil && failed != nil {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // This file finds the voters of a partition while they differ from the primaries of a ring.
@@ -87,8 +86,8 @@ func (m *Maintainer) isIncumbent(v *Votes, r *Config, id int) bool {
 	switch {
 	case m.Address(id) == "":
 		return false
-	case !responded:
-		return m.awaits(id)
+	case !responded: // until the members take over
+		return true
 	}
 	return a.HandsOver && slices.Contains(append(v.joined(r), v.lagging(r)...), id)
 }
@@ -99,20 +98,6 @@ func (m *Maintainer) ask(id int) (Response, bool) {
 		m.Absences.Note(id, ok)
 	}
 	return a, ok
-}
-
-// awaits reports whether a device that has not responded may still return in time.
-func (m *Maintainer) awaits(id int) bool {
-	return m.Absences == nil || m.Absences.Duration(id) < MaxAbsence
-}
-
-// MaxAbsence is how long the members wait for an incumbent that does not respond. It exceeds the time of a reboot.
-const MaxAbsence = 10 * time.Minute
-
-// Absences remembers for how long devices have not responded.
-type Absences interface {
-	Note(id int, responded bool)
-	Duration(id int) time.Duration
 }
 
 // Arrival locates the member that has joined last, for proxies whose ring does not have it yet.

@@ -73,6 +73,7 @@ func (p *Pass) maintainer(ctx context.Context, j *Job) *caspaxos.Maintainer {
 	}
 	if j.Policy.Strong {
 		m.Address, m.Absences = j.Ring.Location, &p.daemon.tracker(j.Policy).Absences
+		m.Meta = func(id int) string { return j.Ring.Slots()[id].Meta }
 	}
 	return m
 }

@@ -208,6 +208,20 @@ func (r *Ring) WithoutQuorum(voting Voting) (n int) {
 	return n
 }
 
+// DependingOn counts the partitions whose voters still depend on a device that is no longer their primary. It leaves out
+// those that only a repair can help.
+func (r *Ring) DependingOn(id int, voting Voting) (n int) {
+	if voting != AllRequests { // there are no incumbents
+		return 0
+	}
+	for p := range r.unsound {
+		if v := r.actingVotes(p, voting); v != nil && v.DependsOn(id) && r.condition(p, v, voting) != caspaxos.NeedsRepair {
+			n++
+		}
+	}
+	return n
+}
+
 // VoterCondition returns the condition of a partition's voters. A primary of an earlier release counts as unreachable.
 func (r *Ring) VoterCondition(p uint32, voting Voting) caspaxos.Condition {
 	if v := r.actingVotes(p, voting); v != nil {
