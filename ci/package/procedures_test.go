@@ -159,6 +159,5 @@ func (c *managed) recoverQuorum() {
 		r.steps(4)
 	})
 	first.settle()
-	first.sh("apus cluster self-repair on")
 	first.requireMachines(first, c.stores[5], c.stores[6])
 }

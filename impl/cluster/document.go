@@ -56,7 +56,7 @@ type Spec struct {
 	// StepInterval is how long every node must have had the rings before they change again.
 	StepInterval time.Duration `json:"step_interval"`
 	Paused       bool          `json:"paused"`
-	// RepairAfter is the grace period of self-repair, which is off unless that is positive.
+	// RepairAfter is the operator's choice for self-repair; see GracePeriod.
 	RepairAfter time.Duration `json:"repair_after,omitempty"`
 	// Forced lets the next step ignore the health of the data.
 	Forced bool `json:"forced"`
@@ -99,7 +99,7 @@ type Disk struct {
 	State State  `json:"state"`
 	// Weights has the rings that use the disk, by name.
 	Weights map[string]float64 `json:"weights"`
-	// Out means that self-repair has found the disk dead. Whatever its State, it is then taken out of the rings.
+	// Out means that self-repair has found the disk dead. Whatever its State, its data is then rebuilt, and it leaves the rings.
 	Out bool `json:"out,omitempty"`
 	// Left is when it has left a ring for that reason, until it is in all again. Its data gets older meanwhile.
 	Left time.Time `json:"left,omitzero"`

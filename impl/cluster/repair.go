@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -14,9 +15,12 @@ const (
 	DefaultRepairAfter = 10 * time.Minute
 	MinRepairAfter     = time.Minute
 	MaxRepairAfter     = 24 * time.Hour
-	// NoRepair means that the operator has turned self-repair off. Zero means that nobody has turned it on.
+	// NoRepair means that the operator has turned self-repair off. Zero stands for DefaultRepairAfter.
 	NoRepair time.Duration = -1
 )
+
+// GracePeriod returns for how long a machine or disk must be down before self-repair marks it as out, or NoRepair.
+func (s *Spec) GracePeriod() time.Duration { return cmp.Or(s.RepairAfter, DefaultRepairAfter) }
 
 // Disks returns every disk with its machine.
 func (s *Spec) Disks() (all []Selection) {

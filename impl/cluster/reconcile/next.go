@@ -217,9 +217,9 @@ func installed(d *cluster.Document, reports map[string]Report) (age time.Duratio
 		switch r, responds := reports[n.Name]; {
 		case n.State == cluster.Failed, n.Out:
 		case n.ID == 0:
-			return 0, waitf(`%s has not joined, or is locked out; run the command from "apus cluster token" on it or, if it is gone, "apus cluster remove --failed %s"`, n.IP, n.Name)
+			return 0, waitf(`%s has not joined, or is locked out; run the command from "apus cluster token" on it`, n.IP)
 		case !responds:
-			return 0, waitf(`%s does not respond; if it is lost, run "apus cluster remove --failed %s"`, n.Name, n.Name)
+			return 0, waitf("%s does not respond", n.Name)
 		case r.Problem != "":
 			return 0, waitf("%s: %s", n.Name, r.Problem)
 		case r.Version != d.Version:
@@ -274,12 +274,20 @@ func stepRings(next *cluster.Document, rings []*ringState, o Observation, since 
 		return "", err
 	}
 	moved, left := 0, 0
+	var waiting error
 	for _, r := range rings {
+		if err := g.holdFailed(r); err != nil {
+			waiting = err
+			continue
+		}
 		now, later, err := stepRing(next, r, g)
 		if err != nil {
 			return "", err
 		}
 		moved, left = moved+now, left+later
+	}
+	if waiting != nil && next.RingsVersion != next.Version {
+		return "", waiting
 	}
 	return recordStep(next, moved, left, o.Now), noteAbsences(next, o.Now)
 }
@@ -302,6 +310,7 @@ func stepRing(next *cluster.Document, r *ringState, g gate) (moved, left int, er
 		return 0, 0, err
 	}
 	next.RingsVersion = next.Version
+	r.dropHolds()
 	_, left, _ = converge(r) // only an estimate; the step that fails reports it
 	return change.Moved, left, nil
 }

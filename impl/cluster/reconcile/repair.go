@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -13,7 +12,7 @@ import (
 )
 
 // This file has self-repair. It marks what has been down for the grace period as out, as Ceph does. Next then treats those
-// disks like failed ones, but keeps them in the spec, so that they can return.
+// disks like failed ones, but keeps them in the spec, so that they can return. See hold.go for how they leave the rings.
 
 // Repair returns the successor of a document in which self-repair marks machines or disks as out, or takes them back, and
 // what it changes. It returns nil if there is nothing to do, and a Wait if something is down but must stay in the rings.
@@ -21,7 +20,7 @@ func Repair(d *cluster.Document, o Observation, w *Watch) (next *cluster.Documen
 	if d.Released || !d.Built() {
 		return nil, "", nil
 	}
-	for _, stage := range []func(*cluster.Document, Observation, *Watch) (*cluster.Document, string, error){clearMissed, readmit, fence, markOut, takeBack} {
+	for _, stage := range []func(*cluster.Document, Observation, *Watch) (*cluster.Document, string, error){clearMissed, readmit, fence, takeBack, markOut} {
 		if next, what, err = stage(d, o, w); next != nil || err != nil {
 			break
 		}
@@ -50,10 +49,9 @@ func markOut(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, s
 	down := unrepaired(&next.Spec, w)
 	if len(down) == 0 {
 		return nil, "", nil
-	} else if err := checkDue(&next.Spec, down, w); err != nil {
+	} else if err := checkDue(next, down, w); err != nil {
 		return nil, "", err
 	}
-	back := clearMarks(d, next, o, w) // they may be the only room
 	for _, sel := range down {
 		sel.Node.Out = sel.Node.Out || sel.Disk == nil
 		for _, disk := range sel.Disks() {
@@ -65,11 +63,7 @@ func markOut(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, s
 			return nil, "", waitf("%s stays in the rings, because %v", names(down), err)
 		}
 	}
-	what := "mark " + names(down) + " as out"
-	if len(back) > 0 {
-		what += ", and take " + names(back) + " back"
-	}
-	return next, what, nil
+	return next, "mark " + names(down) + " as out", nil
 }
 
 // unrepaired returns the machines that are down, and such disks of the others, unless they are out or have failed already.
@@ -94,19 +88,21 @@ func unrepaired(s *cluster.Spec, w *Watch) (down []cluster.Selection) {
 }
 
 // checkDue returns a Wait unless the grace period is over, and the operator has not held self-repair off.
-func checkDue(s *cluster.Spec, down []cluster.Selection, w *Watch) error {
+func checkDue(d *cluster.Document, down []cluster.Selection, w *Watch) error {
 	var left time.Duration
 	for _, sel := range down {
 		if sel.Node.Maintenance {
 			return waitf(`%s is in maintenance; "apus cluster maintenance --end %[1]s" ends that`, sel.Node.Name)
 		}
 		since, _ := w.downFor(sel)
-		left = max(left, s.RepairAfter-since)
+		left = max(left, d.GracePeriod()-since)
 	}
 	switch {
-	case s.RepairAfter <= 0:
+	case d.Format == 1:
+		return waitf("it needs a later release on all agents, so %s stays in the rings", names(down))
+	case d.RepairAfter == cluster.NoRepair:
 		return waitf(`it is off, so %s stays in the rings; "apus cluster self-repair on" turns it on`, names(down))
-	case s.Paused:
+	case d.Paused:
 		return errPaused
 	case left > 0:
 		return waitf("%s is down, and the grace period ends within %d min", names(down), (left+time.Minute-1)/time.Minute)
@@ -127,17 +123,21 @@ func checkExtent(next *cluster.Document, down []cluster.Selection, _ Observation
 	all := slices.DeleteFunc(next.Disks(), func(sel cluster.Selection) bool { return sel.Disk.State == cluster.Failed })
 	out := slices.DeleteFunc(slices.Clone(all), func(sel cluster.Selection) bool { return !sel.IsOut() })
 	if 4*len(out) > len(all) && slices.ContainsFunc(out, func(sel cluster.Selection) bool { return sel.Node != out[0].Node }) {
-		return waitf(`%d of %d disks would be out, and the limit is a quarter; "apus cluster remove --failed" gives up those that are lost`, len(out), len(all))
+		return waitf("%d of %d disks would be out, and the limit is a quarter", len(out), len(all))
 	}
 	return nil
 }
 
 func checkWitnesses(_ *cluster.Document, down []cluster.Selection, o Observation) error {
 	for _, sel := range down {
-		if sel.Disk != nil || sel.Node.ID == 0 {
-			continue
-		} else if witness := o.Witness(sel.Node); witness != "" {
-			return waitf("%s reaches %s and the leader does not, which looks like a network partition", witness, sel)
+		switch n := sel.Node; {
+		case sel.Disk != nil:
+		case n.ID != 0:
+			if witness := o.Witness(n); witness != "" {
+				return waitf("%s reaches %s and the leader does not, which looks like a network partition", witness, sel)
+			}
+		case len(n.Disks) == 0 && n.Key != "": // checkUnusable asks the servers of a machine with disks
+			return waitf("%s has not joined, and its proxy may still serve with the present rings", sel)
 		}
 	}
 	return nil
@@ -241,14 +241,20 @@ func fence(d *cluster.Document, o Observation, _ *Watch) (*cluster.Document, str
 	return nil, "", nil
 }
 
-// takeBack lets the disks that work again return to the rings, once their data has been rebuilt.
+// takeBack lets the disks that have left the rings, and work again, return to them. They wait for a change in progress unless
+// something else is down, for whose data they may be the only room.
 func takeBack(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, string, error) {
 	next := edited(d)
 	back := clearMarks(d, next, o, w)
 	if len(back) == 0 {
 		return nil, "", nil
-	} else if idle, err := Idle(d); !idle || err != nil {
-		return nil, "", errors.Join(err, waitf("%s returns to the rings after the change in progress", names(back)))
+	}
+	idle, err := Idle(d)
+	if err != nil {
+		return nil, "", err
+	}
+	if !idle && len(unrepaired(&d.Spec, w)) == 0 {
+		return nil, "", waitf("%s returns to the rings after the change in progress", names(back))
 	}
 	return next, "take " + names(back) + " back", nil
 }

@@ -10,7 +10,9 @@ import (
 
 	"apus/impl/cluster"
 	"apus/impl/lib/caspaxos"
+	"apus/impl/ring"
 	"apus/impl/storage/health"
+	"apus/impl/storage/voterindex"
 )
 
 // site is a world with failures, and a leader that watches it.
@@ -114,7 +116,9 @@ func TestWhatSelfRepairTakesOut(t *testing.T) {
 		"maintenance":           {4, 2, []string{"s2:d0"}, func(s *site) { s.Nodes[1].Maintenance = true }, nil, "s2 is in maintenance"},
 		"paused":                {4, 1, []string{"s2"}, func(s *site) { s.Paused = true }, nil, "paused"},
 		"off":                   {4, 1, []string{"s2"}, func(s *site) { s.RepairAfter = cluster.NoRepair }, nil, "it is off"},
-		"an older cluster":      {4, 1, []string{"s2"}, func(s *site) { s.RepairAfter = 0 }, nil, "self-repair on"},
+		"an adopted cluster":    {4, 1, []string{"s2"}, func(s *site) { s.RepairAfter = 0 }, []string{"s2:d0"}, ""},
+		"agents of format 1":    {4, 1, []string{"s2"}, func(s *site) { s.Format = 1 }, nil, "a later release"},
+		"an unjoined proxy":     {4, 1, []string{"proxy"}, (*site).adoptProxy, nil, "may still serve"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, c.machines, c.disks)
@@ -133,6 +137,102 @@ func TestWhatSelfRepairTakesOut(t *testing.T) {
 			s.requireSettled()
 		})
 	}
+}
+
+func (s *site) adoptProxy() {
+	s.Nodes = append(s.Nodes, cluster.Node{Name: "proxy", IP: "10.9.9.9", Key: "k", State: cluster.Active})
+	others := s.reports
+	s.reports = func(all map[string]Report) {
+		others(all)
+		delete(all, "proxy")
+	}
+}
+
+// keepVoters makes the primaries of the present rings the voters, whatever the later rings say, until the result is called.
+func (s *site) keepVoters() (follow func()) {
+	rings, down := map[string]*ring.Ring{}, s.health
+	for _, r := range s.Rings {
+		rings[r.Name] = s.ring(r.Name)
+	}
+	s.health = func(r *health.Ring) {
+		old := rings[r.Name]
+		for id, disk := range r.Disks {
+			disk.Voters = map[uint32]caspaxos.Membership{}
+			r.Disks[id] = disk
+		}
+		for p := range uint32(old.Partitions()) {
+			config := &caspaxos.Config{Epoch: 1, Ring: old.Info().Version}
+			for _, id := range voterindex.PrimaryIDs(old, p) {
+				config.Members = append(config.Members, caspaxos.Member{ID: id, Incarnation: "i"})
+			}
+			for _, m := range config.Members {
+				if disk, inRing := r.Disks[m.ID]; inRing {
+					disk.Voters[p] = caspaxos.Membership{Incarnation: "i", Joined: true, Config: config, Power: old.PartPower()}
+				}
+			}
+		}
+		down(r)
+	}
+	return func() { s.health = down }
+}
+
+// holdOf returns the meta field of the first disk of s2 in a ring, or "gone".
+func (s *site) holdOf(name string) string {
+	for _, d := range s.ring(name).Devices() {
+		if d.IP == s.Nodes[1].IP && d.Device == "d0" {
+			require.Equal(s.t, d.Meta != "", len(s.ring(name).PartitionsOf(d)) == 0)
+			return d.Meta
+		}
+	}
+	return "gone"
+}
+
+func TestFailedDeviceStaysWhileVotersDependOnIt(t *testing.T) {
+	const gone, away, givenUp = "gone", caspaxos.MetaAway, caspaxos.MetaGivenUp
+	held := [][2]string{{away, away}, {gone, givenUp}}
+	for name, c := range map[string]struct {
+		fail func(*site)
+		// steps has the holds in the account ring, and in those with voters.
+		steps [][2]string
+	}{
+		"out":                 {func(s *site) { s.dead, s.Nodes[1].Disks[0].Out = []string{"s2:d0"}, true }, held},
+		"failed, but working": {func(s *site) { s.set("s2:d0", cluster.Failed) }, held},
+		"failed":              {func(s *site) { s.dead = []string{"s2:d0"}; s.set("s2:d0", cluster.Failed) }, [][2]string{{gone, gone}}},
+		"a failed machine":    {func(s *site) { s.set("s2", cluster.Failed) }, [][2]string{{gone, gone}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, 4, 2)
+			follow := s.keepVoters()
+			c.fail(s)
+			for _, want := range c.steps {
+				_, err := s.step()
+				require.NoError(t, err)
+				require.Equal(t, []string{want[0], want[1], want[1]}, []string{s.holdOf("account"), s.holdOf("container"), s.holdOf("object")})
+			}
+			if s.holdOf("object") == gone {
+				return
+			}
+			_, err := s.step()
+			require.ErrorContains(t, err, "do not vote yet")
+			follow()
+			s.settle()
+			require.Equal(t, gone, s.holdOf("object"))
+		})
+	}
+}
+
+func TestHeldDeviceIsTakenBack(t *testing.T) {
+	s := newSite(t, 4, 1)
+	follow := s.keepVoters()
+	s.dead = []string{"s2"}
+	require.NoError(t, s.pass(time.Hour))
+	require.Equal(t, caspaxos.MetaGivenUp, s.holdOf("object"))
+	require.False(t, s.Nodes[1].Fenced)
+	s.dead = nil
+	follow()
+	require.NoError(t, s.pass(10*time.Minute))
+	require.Empty(t, s.holdOf("object"))
+	s.requireSettled()
 }
 
 // leaveVoters makes only the first primaries of each partition vote, as if the others were still being caught up.

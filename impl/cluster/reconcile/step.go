@@ -18,14 +18,16 @@ import (
 // Target is a device that a ring should have.
 type Target struct {
 	ring.Device
-	// Failed means that the device has lost its data, and leaves without being drained.
+	// Failed means that the device may have lost its data, which is rebuilt from the other replicas.
 	Failed bool
+	// Hold keeps a failed device in the ring without partitions, with this as its meta field. If it is empty, the device leaves.
+	Hold string
 }
 
 // Change is the effect of a step on a ring.
 type Change struct {
 	Added, Removed []ring.Device
-	// Edited reports that a weight, a zone or the number of replicas has changed.
+	// Edited reports that a weight, a zone, a hold or the number of replicas has changed.
 	Edited bool
 	// Moved counts the replicas of partitions that have another device.
 	Moved int
@@ -43,7 +45,7 @@ func Step(b *builder.Builder, targets []Target) (Change, error) { return step(b,
 
 // step is like Step, but can add replicas instead of moving one.
 func step(b *builder.Builder, targets []Target, added float64) (Change, error) {
-	before := rows(b)
+	before, devices := rows(b), b.Devices()
 	c, rebuilds, err := edit(b, targets)
 	if err == nil && added > 0 {
 		c.Edited, err = true, b.SetReplicas(b.Replicas()+added)
@@ -61,6 +63,9 @@ func step(b *builder.Builder, targets []Target, added float64) (Change, error) {
 		b.PretendAllMoved()
 	}
 	_, failed := b.Rebalance(builder.SeedNumber(uint64(b.Version())))
+	if failed == nil {
+		failed = restoreHeld(b, devices, targets)
+	}
 	if err = errors.Join(err, failed, b.SetMinPartHours(hours)); err != nil {
 		return c, err
 	}
@@ -70,6 +75,28 @@ func step(b *builder.Builder, targets []Target, added float64) (Change, error) {
 		c.Moved = moved
 	}
 	return c, errors.Join(err, failed, b.Validate())
+}
+
+// restoreHeld puts the held devices back under their IDs. A builder takes all partitions off a device only when it removes that.
+func restoreHeld(b *builder.Builder, before []builder.Device, targets []Target) error {
+	holds := map[deviceKey]string{}
+	for _, t := range targets {
+		holds[keyOf(&t.Device)] = t.Hold
+	}
+	for _, d := range before {
+		if _, present := b.Device(d.ID); present || holds[keyOf(&d.Device)] == "" {
+			continue
+		}
+		d.Weight, d.Meta = 0, holds[keyOf(&d.Device)]
+		if err := b.AddDeviceAt(d.Device); err != nil {
+			return err
+		}
+	}
+	if !b.DevsChanged() {
+		return nil
+	}
+	_, err := b.Rebalance(builder.SeedNumber(uint64(b.Version()))) // no partition may move during a rebuild
+	return err
 }
 
 type deviceKey struct{ ip, name string }
@@ -91,8 +118,22 @@ func Differs(b *builder.Builder, targets []Target) bool {
 	return len(have) > 0
 }
 
-func samePlace(a, b ring.Device) bool {
-	return a.Weight == b.Weight && a.Region == b.Region && a.Zone == b.Zone
+// samePlace reports whether a device needs no edit to match a target that has not failed.
+func samePlace(d, want ring.Device) bool {
+	if isHeld(&d) {
+		return false
+	}
+	return d.Weight == want.Weight && d.Region == want.Region && d.Zone == want.Zone
+}
+
+// place gives the device with an ID the weight and the zone of a target, and ends any hold.
+func place(b *builder.Builder, id int, t Target) error {
+	release := func(d *ring.Device) {
+		if isHeld(d) {
+			d.Meta = ""
+		}
+	}
+	return errors.Join(b.SetWeight(id, t.Weight), b.SetRegion(id, t.Region), b.SetZone(id, t.Zone), b.UpdateInfo(id, release))
 }
 
 // edit changes the devices of b, and reports whether it has removed failed ones.
@@ -111,11 +152,13 @@ func edit(b *builder.Builder, targets []Target) (c Change, rebuilds bool, err er
 			t.Weight = 0
 		}
 		drained := !isTarget && d.Weight == 0 && d.Parts == 0 && !rebuilds // it cannot hand off its last copies to a failed device
-		switch {
-		case drained, t.Failed && claim(orphaned, b.PartsOn([]int{d.ID})):
+		switch rebuilt := t.Failed && claim(orphaned, b.PartsOn([]int{d.ID})); {
+		case rebuilt && t.Hold != "": // see restoreHeld
+			c.Edited, err = true, b.RemoveDevice(d.ID)
+		case drained, rebuilt:
 			c.Removed, err = append(c.Removed, d.Device), b.RemoveDevice(d.ID)
 		case !samePlace(d.Device, t.Device):
-			c.Edited, err = true, errors.Join(b.SetWeight(d.ID, t.Weight), b.SetRegion(d.ID, t.Region), b.SetZone(d.ID, t.Zone))
+			c.Edited, err = true, place(b, d.ID, t)
 		}
 		if err != nil {
 			return c, false, err

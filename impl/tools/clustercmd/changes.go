@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -112,17 +113,22 @@ func (c *consent) change(name string, edit func(ctx context.Context, v view, arg
 }
 
 func (c *consent) review(next *cluster.Document, statuses map[string]agent.Status) error {
-	if err := next.Spec.Validate(); err != nil {
-		return err
-	} else if len(next.Builders) == 0 {
-		c.printf("The cluster has no rings yet, so no data moves.\n")
-		return c.ask(nil)
-	}
-	p, err := reconcile.NewPlan(next, agent.Reports(statuses), c.host.Clock.Now())
+	p, err := planOf(next, statuses, c.host.Clock.Now())
 	if err != nil {
 		return err
 	}
+	if p == nil {
+		c.printf("The cluster has no rings yet, so no data moves.\n")
+	}
 	return c.ask(p)
+}
+
+// planOf returns the plan for an edited document, or nil if the cluster has no rings yet.
+func planOf(next *cluster.Document, statuses map[string]agent.Status, now time.Time) (*reconcile.Plan, error) {
+	if err := next.Spec.Validate(); err != nil || len(next.Builders) == 0 {
+		return nil, err
+	}
+	return reconcile.NewPlan(next, agent.Reports(statuses), now)
 }
 
 func (s *session) addDiskCommand(f *pflag.FlagSet) action {

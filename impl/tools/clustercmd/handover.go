@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -32,6 +33,9 @@ const maxConfSize = 4 << 20
 
 // epochFile has the epoch of an exported cluster, so that an adoption begins a later one whatever its clock says.
 const epochFile = "cluster-epoch"
+
+// repairFile has the operator's choice for self-repair, which an adoption keeps: "off", or the grace period.
+const repairFile = "cluster-self-repair"
 
 // pendingFile has the commands of cluster.Document.Pending, if there are any.
 const pendingFile = "pending-changes"
@@ -208,7 +212,12 @@ func (s *session) readCluster(from string) (*cluster.Document, error) {
 	if h.Certificate, err = s.readCertificate(from, h.Files["proxy-server.conf"]); err != nil {
 		return nil, err
 	}
-	return cluster.Adopt(h, s.host.Clock.Now())
+	doc, err := cluster.Adopt(h, s.host.Clock.Now())
+	if err != nil {
+		return nil, err
+	}
+	doc.RepairAfter, err = s.readRepairAfter(path.Join(from, repairFile))
+	return doc, err
 }
 
 // readCertificate returns the certificate that the agents of a former cluster have distributed, or nil unless the proxy uses it.
@@ -252,6 +261,25 @@ func (s *session) readEpoch(file string) (int64, error) {
 		return 0, fmt.Errorf("%s is damaged; remove it, and check this machine's clock", file)
 	}
 	return int64(epoch), nil
+}
+
+// readRepairAfter returns 0 if there is no such file.
+func (s *session) readRepairAfter(file string) (time.Duration, error) {
+	content, err := host.ReadText(s.host.FS, file, maxConfSize)
+	text := strings.TrimSpace(string(content))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return 0, nil
+	case err != nil:
+		return 0, err
+	case text == "off":
+		return cluster.NoRepair, nil
+	}
+	after, err := time.ParseDuration(text)
+	if err != nil || after < cluster.MinRepairAfter || after > cluster.MaxRepairAfter {
+		return 0, fmt.Errorf(`%s has %.40q instead of "off" or a duration from 1m to 24h; correct or remove it`, file, text)
+	}
+	return after, nil
 }
 
 // readConfs returns this machine's configuration files by name.
@@ -314,6 +342,11 @@ func (s *session) exportCommand(*pflag.FlagSet) action {
 func (s *session) writeBuilders(doc *cluster.Document, dir string) error {
 	err := host.ReplaceSecret(s.host.FS, path.Join(dir, agent.AuthorityFile), []byte(doc.CA))
 	err = cmp.Or(err, host.ReplaceFile(s.host.FS, path.Join(dir, epochFile), fmt.Appendln(nil, doc.Epoch)))
+	repair := doc.GracePeriod().String()
+	if doc.RepairAfter == cluster.NoRepair {
+		repair = "off"
+	}
+	err = cmp.Or(err, host.ReplaceFile(s.host.FS, path.Join(dir, repairFile), []byte(repair+"\n")))
 	for _, r := range doc.Rings {
 		err = cmp.Or(err, host.ReplaceFile(s.host.FS, path.Join(dir, r.Name+".builder"), doc.Builders[r.Name].File))
 	}

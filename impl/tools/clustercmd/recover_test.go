@@ -89,3 +89,19 @@ func TestRecoverContinuesWhereItWasInterrupted(t *testing.T) {
 		require.Equal(t, cluster.Failed, b.document().Nodes[1].State)
 	})
 }
+
+func TestRecoverKeepsSelfRepair(t *testing.T) {
+	for command, want := range map[string]time.Duration{"on": cluster.DefaultRepairAfter, "on --after 30m": 30 * time.Minute, "off": cluster.NoRepair} {
+		inSite(t, func(t *testing.T, s *site) {
+			all := s.found(3)
+			b, epoch := all[0], all[0].document().Epoch
+			b.run("self-repair " + command)
+			all[1].stop()
+			all[2].stop()
+			time.Sleep(10 * time.Second)
+			b.recoverFor(time.Minute, "")
+			require.Greater(t, b.document().Epoch, epoch)
+			require.Equal(t, want, b.document().GracePeriod())
+		})
+	}
+}

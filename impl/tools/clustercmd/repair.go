@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -78,7 +79,7 @@ func (s *session) maintenanceCommand(f *pflag.FlagSet) action {
 const markedOut cluster.State = "out"
 
 // addRepair warns of what self-repair has taken out, and of what holds it off.
-func (st *Status) addRepair(doc *cluster.Document, statuses map[string]agent.Status) {
+func (st *Status) addRepair(doc *cluster.Document, statuses map[string]agent.Status, ifLost map[string]string) {
 	warn := func(format string, args ...any) { st.Warnings = append(st.Warnings, fmt.Sprintf(format, args...)) }
 	for _, n := range doc.Nodes {
 		s, up := statuses[n.Name]
@@ -86,7 +87,7 @@ func (st *Status) addRepair(doc *cluster.Document, statuses map[string]agent.Sta
 			warn(`%s is in maintenance, so self-repair leaves it alone; "apus cluster maintenance --end %[1]s" ends that`, n.Name)
 		}
 		if n.Out && !up && n.State != cluster.Failed {
-			warn(`%s is out, and is taken back if it returns; if it is lost, run "apus cluster remove --failed %[1]s"`, n.Name)
+			warn("%s is out, and is taken back if it returns%s", n.Name, ifLost[n.Name])
 		}
 		for _, d := range n.Disks {
 			if why := s.Disks[d.Name].Problem; d.Out && why != "" {
@@ -101,7 +102,49 @@ func (st *Status) addRepair(doc *cluster.Document, statuses map[string]agent.Sta
 	if slices.ContainsFunc(doc.Disks(), isReturning) {
 		st.Settled = false
 	}
-	if doc.RepairAfter == 0 && doc.Format > 1 {
-		warn(`the cluster does not rebuild the data of a dead machine or disk by itself; run "apus cluster self-repair on", or "off" to keep it so`)
+}
+
+// maxAdvised limits the machines for which status makes a plan, which takes seconds with large rings.
+const maxAdvised = 3
+
+// adviseOnLosses returns, by the name of each machine that does not respond, a clause that says what to do if it is lost.
+// It names a command only if the cluster would accept that now.
+func adviseOnLosses(doc *cluster.Document, statuses map[string]agent.Status, now time.Time) map[string]string {
+	var silent []string
+	hasLeader := false
+	for _, n := range doc.Nodes {
+		s, responds := statuses[n.Name]
+		hasLeader = hasLeader || s.Leader != 0 && s.Leader == n.ID
+		if !responds && n.State != cluster.Failed {
+			silent = append(silent, n.Name)
+		}
 	}
+	if !hasLeader || len(silent) > maxAdvised {
+		return nil
+	}
+	advice := map[string]string{}
+	for _, name := range silent {
+		advice[name] = fmt.Sprintf(`; if it is lost, run "apus cluster remove --failed %s"`, name)
+		if err := checkGivingUp(doc, name, statuses, now); err != nil {
+			advice[name] = fmt.Sprintf("; if it is lost, it cannot be removed yet, because %v", err)
+		}
+	}
+	return advice
+}
+
+// checkGivingUp returns the reason for which "remove --failed" would refuse a machine.
+func checkGivingUp(doc *cluster.Document, name string, statuses map[string]agent.Status, now time.Time) error {
+	next := doc.Successor()
+	sel, err := next.Select(name)
+	if err != nil {
+		return err
+	}
+	if err := sel.SetState(cluster.Failed); err != nil {
+		return err
+	}
+	p, err := planOf(next, statuses, now)
+	if err != nil || p == nil || len(p.Risks) == 0 {
+		return err
+	}
+	return fmt.Errorf("%s; %s first", p.Risks[0], p.Remedy(p.Risks[0]))
 }

@@ -58,6 +58,24 @@ func TestDeadLeaderIsMarkedAfterItsMaintenance(t *testing.T) {
 	})
 }
 
+func TestStatusAdvisesOnlyARemovalThatIsAccepted(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		leader, others := s.foundWithSpare()
+		leader.run("self-repair off")
+		lost, remedy := others[0], "remove --failed "+others[0].name
+		lost.stop()
+		time.Sleep(time.Minute)
+		require.Contains(t, leader.run("status --verbose"), `"apus cluster `+remedy+`"`)
+		leader.run(remedy + " --dry-run")
+
+		leader.run("drain --yes " + others[1].name)
+		leader.refused(remedy+" --dry-run", "add disks first")
+		status := leader.run("status --verbose")
+		require.NotContains(t, status, remedy)
+		require.Contains(t, status, "add disks first")
+	})
+}
+
 func TestMachineThatOthersReachIsNotMarked(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		leader, others := s.foundWithSpare()

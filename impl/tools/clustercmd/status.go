@@ -144,9 +144,10 @@ func (s *session) gather(ctx context.Context, c *agent.Client) *Status {
 			st.Problems = append(st.Problems, err.Error())
 		}
 	}
-	if st.addMachines(doc, statuses, failures); !doc.Released {
+	ifLost := adviseOnLosses(doc, statuses, s.host.Clock.Now())
+	if st.addMachines(doc, statuses, failures, ifLost); !doc.Released {
 		st.addRedundancy(doc)
-		st.addRepair(doc, statuses)
+		st.addRepair(doc, statuses, ifLost)
 		st.addIncreases(doc, statuses)
 	}
 	if err := doc.CheckExpiry(s.host.Clock.Now()); err != nil && !doc.Released {
@@ -176,7 +177,7 @@ func (s *session) gather(ctx context.Context, c *agent.Client) *Status {
 	return st
 }
 
-func (st *Status) addMachines(doc *cluster.Document, statuses map[string]agent.Status, failures map[string]error) {
+func (st *Status) addMachines(doc *cluster.Document, statuses map[string]agent.Status, failures map[string]error, ifLost map[string]string) {
 	var leader agent.Status
 	for _, n := range doc.Nodes {
 		if s := statuses[n.Name]; s.Leader != 0 && s.Leader == n.ID {
@@ -193,9 +194,10 @@ func (st *Status) addMachines(doc *cluster.Document, statuses map[string]agent.S
 		switch {
 		case n.State == cluster.Failed, n.Out && !up, doc.Released:
 		case n.ID == 0:
-			problem(`%s has not joined, or is locked out; run the command from "apus cluster token" on it or, if it is gone, "apus cluster remove --failed %s"`, n.IP, n.Name)
+			problem(`%s has not joined, or is locked out; run the command from "apus cluster token" on it%s`, n.IP, ifLost[n.Name])
 		case !up:
-			problem(`%s: its agent does not respond: %v; if the machine has a new address, run "apus cluster set-address" on it`, n.Name, rootCause(failures[n.Name]))
+			problem(`%s: its agent does not respond: %v; if the machine has a new address, run "apus cluster set-address" on it%s`,
+				n.Name, rootCause(failures[n.Name]), ifLost[n.Name])
 		case s.Reloading:
 			st.Settled, st.Waiting = false, n.Name+": "+s.Problem
 		case s.Problem != "":
