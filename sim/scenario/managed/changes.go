@@ -21,7 +21,7 @@ type change struct {
 	// weight is how often it is drawn, and machines how many it needs. shrinks reports that it takes one of them away.
 	weight, machines int
 	shrinks          bool
-	// losesReplica reports that it counts as the failure of a machine, and quick that it moves no data.
+	// losesReplica reports that it includes the failure of a machine, and quick that it moves no data.
 	losesReplica, quick bool
 }
 
@@ -36,6 +36,8 @@ func allChanges() []*change {
 		{name: "replace", begin: (*Operator).replaceDisk, weight: 1, losesReplica: true},
 		{name: "lock-out", begin: (*Operator).lockOut, weight: 1, losesReplica: true},
 		{name: "neglect", begin: (*Operator).neglect, weight: 2, machines: 4, shrinks: true, losesReplica: true},
+		{name: "return", begin: (*Operator).returnDuringRepair, weight: 4, machines: 4, shrinks: true, losesReplica: true},
+		{name: "discard", begin: (*Operator).discardDisk, weight: 1, losesReplica: true},
 		{name: "broken-disk", begin: (*Operator).breakDisk, weight: 1, machines: 4, shrinks: true, losesReplica: true},
 		{name: "maintenance", begin: (*Operator).maintain, weight: 1, machines: 4, losesReplica: true, quick: true},
 		{name: "power", begin: (*Operator).raisePower, weight: 2},

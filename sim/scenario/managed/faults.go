@@ -89,7 +89,7 @@ func (o *Operator) awaitStep(since uint64) bool {
 	return true
 }
 
-// disturbMachine lets one machine fail, or all lose power. It returns when the fault is over, or the machine has been given up.
+// disturbMachine lets one machine fail, or two in turn, or all lose power. It returns when the fault is over, or the machine has been given up.
 func (o *Operator) disturbMachine(ctx context.Context, rng *rand.Rand) {
 	m, lasts := o.anyMember(rng), between(rng, 5*time.Second, 50*time.Second)
 	mode := pick(rng, disk.DropUnsynced, disk.RandomSubset, disk.KeepMetadata)
@@ -116,6 +116,10 @@ func (o *Operator) disturbMachine(ctx context.Context, rng *rand.Rand) {
 		m.dead = true
 	default:
 		o.interrupt(ctx, m, kind, mode, lasts, 1+rng.Int64N(30))
+		if o.founder == nil && rng.IntN(4) == 0 {
+			o.sleep(retryTime)
+			o.failAnother(ctx, rng, m)
+		}
 	}
 }
 

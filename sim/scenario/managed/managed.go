@@ -1,7 +1,7 @@
 // Package managed operates a managed cluster for the general simulation, whose clients use it meanwhile.
 //
 // The operator runs the commands of "apus cluster" as the manual says, and waits for a healthy cluster between two changes.
-// During each change one machine may fail, and any number of agents, on which the servers must not depend.
+// During each change one machine at a time may fail, and any number of agents, on which the servers must not depend.
 //
 // # Violations
 //
@@ -15,7 +15,8 @@
 //     a partition, or has come before all machines had the last ring, during a pause, or before the data had followed.
 //   - managed/convergence: The cluster does not become healthy, match its spec or renew its certificates.
 //   - managed/self-repair: The reconciler has not marked a dead machine or disk as out, has marked one that works or is in
-//     maintenance, or has left a partition on fewer machines.
+//     maintenance, or has left a partition on fewer machines. Or a machine that has returned does not catch up its heirs.
+//   - managed/remedy: The status advises a command that the cluster refuses.
 //   - managed/power: A partition power increase has moved a partition, has come before a device had relinked, or has left an object
 //     in the wrong partition.
 //   - managed/locked out: An agent responds to a machine that has been removed.

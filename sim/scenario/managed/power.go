@@ -15,7 +15,6 @@ import (
 	"apus/impl/ring"
 	"apus/impl/storage/health"
 	"apus/impl/swift"
-	"apus/sim/disk"
 )
 
 // raisePower raises the partition power of a policy. The operator may take that back, or add a disk meanwhile.
@@ -51,9 +50,7 @@ func (o *Operator) neglectDuringIncrease(ctx context.Context, rng *rand.Rand) {
 	o.spawn(&o.tasks, func() {
 		o.sleep(between(rng, 0, 2*time.Minute))
 		m := pick(rng, o.active()...)
-		o.withdraw(m)
-		o.outages = append(o.outages, o.beginOutage("power-cut", m))
-		o.cutPower(m, disk.RandomSubset)
+		bringBack := o.turnOff(rng, m)
 		if o.awaitRepair(ctx, m); rng.IntN(2) == 0 {
 			o.sleep(between(rng, 0, 3*time.Minute))
 		} else {
@@ -62,7 +59,7 @@ func (o *Operator) neglectDuringIncrease(ctx context.Context, rng *rand.Rand) {
 		if slices.ContainsFunc(o.node(m).Disks, func(d cluster.Disk) bool { return len(d.Missed) > 0 }) {
 			o.world.Mark("managed: a disk returns after it has missed an increase")
 		}
-		o.boot(m)
+		bringBack()
 		o.insistOn(ctx, rng, "self-repair on", "self-repair on")
 	})
 }

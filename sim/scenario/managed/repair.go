@@ -48,51 +48,51 @@ func (o *Operator) isOut(m *machine) bool {
 // awaitRepair waits until self-repair has marked a machine, or one of its disks, as out.
 func (o *Operator) awaitRepair(ctx context.Context, m *machine) {
 	o.checks++
-	if limit := o.history.latest().RepairAfter + markBound; !o.await(limit, func() bool { return o.isOut(m) }) {
+	if limit := o.history.latest().GracePeriod() + markBound; !o.await(limit, func() bool { return o.isOut(m) }) {
 		o.failWith(o.describe(ctx), "self-repair", "%v after its failure, %s is not out", limit, m.name)
 	}
 	o.world.Mark("managed: self-repair")
 }
 
-// neglectMachine cuts the power of a machine. It returns during the rebuild, or after the cluster has survived another failure, or never.
+// neglectMachine cuts the power of a machine. It returns after the repaired cluster has survived another failure, or never.
 func (o *Operator) neglectMachine(ctx context.Context, rng *rand.Rand, m *machine) {
 	o.withdraw(m)
 	end := o.beginOutage("power-cut", m)
 	o.cutPower(m, disk.RandomSubset)
-	if o.awaitRepair(ctx, m); rng.IntN(2) == 0 {
-		o.outages = append(o.outages, end)
-		o.sleep(between(rng, 0, pick(rng, time.Second, time.Minute)))
-		o.boot(m)
-		return
-	}
+	o.awaitRepair(ctx, m)
 	o.awaitConvergence(ctx, rng, func() bool { return false })
 	end()
-	if other := o.anyMember(rng); other != nil {
-		o.interrupt(ctx, other, "power-cut", disk.RandomSubset, between(rng, 5*time.Second, 40*time.Second), 0)
-	}
+	o.failAnother(ctx, rng, m)
 	if m.dead = rng.IntN(3) == 0; !m.dead {
 		o.boot(m)
 	}
 }
 
-// neglectTwoMachines lets a second machine fail at any moment of the rebuild. Both return, in either order.
+// neglectTwoMachines lets a second machine fail at any moment of the rebuild. Both return, in either order, and
+// the first that does ends the outage.
 func (o *Operator) neglectTwoMachines(ctx context.Context, rng *rand.Rand, m *machine) {
-	o.withdraw(m)
-	o.outages = append(o.outages, o.beginOutage("power-cut", m))
-	o.cutPower(m, disk.RandomSubset)
+	rings := o.history.latest().RingsVersion
+	bringBack := map[*machine]func(){m: o.turnOff(rng, m)}
 	o.awaitRepair(ctx, m)
-	o.sleep(between(rng, 0, pick(rng, time.Second, 20*time.Second, time.Minute)))
-	down := []*machine{m}
+	o.awaitMoment(rng, rings)
+	last := m
 	if other := o.anyMember(rng); other != nil {
 		o.withdraw(other)
-		o.outages = append(o.outages, o.beginOutage("power-cut", nil))
-		o.cutPower(other, disk.RandomSubset)
-		down = pick(rng, []*machine{m, other}, []*machine{other, m})
-	}
-	for _, next := range down {
+		end := o.clients.Outage("power-cut", "")
+		bringBack[other] = o.turnOff(rng, other)
+		first := pick(rng, m, other)
+		if first == m {
+			last = other
+		}
 		o.sleep(between(rng, 0, 2*time.Minute))
-		o.boot(next)
+		bringBack[first]()
+		if o.owesHandover(first) {
+			o.awaitHandovers(ctx, first)
+		}
+		end()
 	}
+	o.sleep(between(rng, 0, 2*time.Minute))
+	bringBack[last]()
 }
 
 // neglectDisk destroys a disk, and later mounts an empty one in its place.
