@@ -229,7 +229,7 @@ func TestPackedStatusHasAllMemberships(t *testing.T) {
 		_, err := w.device(1).Vote("7", &caspaxos.Request{Op: caspaxos.OpReset, By: "not a voter", Power: power})
 		require.NoError(t, err)
 		read := func(cache *voterindex.Cache) (status health.NodeStatus, size int) {
-			sent, err := health.ReadPackedStatus(&host.Host{FS: w.fs, Clock: clock{}}, devices.DefaultConfig(), health.Containers, 0, cache)
+			sent, err := new(health.Scanner).ReadPackedStatus(&host.Host{FS: w.fs, Clock: clock{}}, devices.DefaultConfig(), health.Containers, 0, cache)
 			require.NoError(t, err)
 			text, err := json.Marshal(sent)
 			require.NoError(t, errors.Join(err, json.Unmarshal(text, &status), status.Unpack()))

@@ -43,7 +43,7 @@ func (f *filter) healthReport(ring, query string) report {
 		}
 		return f.shared(scan, func() (any, error) {
 			id := health.ReadRingID(f.fs, path.Join(f.swiftDir, health.RingName(k, n)+".ring.gz"))
-			status, err := health.ReadPackedStatus(f.host, f.disks, k, n, voters)
+			status, err := f.scanner.ReadPackedStatus(f.host, f.disks, k, n, voters)
 			status.Ring, status.Proxies, status.Risks, status.Hash = id, f.proxies.Recent(), f.risks, f.hash
 			if err != nil {
 				return nil, err
@@ -78,7 +78,7 @@ func (f *filter) shared(ring string, scan func() (any, error)) report {
 func (f *filter) overview() (any, error) {
 	out := map[string]any{}
 	add := func(name string, kind health.Kind, index int) error {
-		a, err := health.ReadPackedStatus(f.host, f.disks, kind, index, f.voters)
+		a, err := f.scanner.ReadPackedStatus(f.host, f.disks, kind, index, f.voters)
 		out[name] = a.Overview()
 		return err
 	}

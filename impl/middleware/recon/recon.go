@@ -42,6 +42,7 @@ type filter struct {
 	disks    devices.Config
 	policies *policy.Set
 	scans    *singleflight.Group // deduplicates health scans, by ring
+	scanner  *health.Scanner
 	proxies  *health.Proxies
 	voters   *voterindex.Cache // may be nil
 	risks    []string
@@ -61,7 +62,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		fs: env.Host.FS, clock: env.Host.Clock, log: env.Host.Log,
 		cache:   recon.New(env.Host.FS, opts.String("recon_cache_path", recon.DefaultPath)),
 		devices: devices.ReadRoot(opts), swiftDir: dir, rings: rings,
-		host: env.Host, disks: devices.ReadConfig(opts), policies: env.Swift.Policies, scans: new(singleflight.Group),
+		host: env.Host, disks: devices.ReadConfig(opts), policies: env.Swift.Policies, scans: new(singleflight.Group), scanner: new(health.Scanner),
 		proxies: new(health.Proxies), voters: env.Voters, risks: env.Risks, hash: env.Swift.Hasher.Fingerprint(),
 	}
 	return func(next web.Handler) web.Handler {

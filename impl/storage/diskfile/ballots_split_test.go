@@ -308,7 +308,7 @@ func TestPendingSplitIsReported(t *testing.T) {
 
 	dev := &ring.Device{Device: "d1", Weight: 1}
 	for _, cache := range []*voterindex.Cache{nil, {}} {
-		status, err := health.ReadPackedStatus(w.host, w.cfg.Devices, health.Objects, 0, cache)
+		status, err := new(health.Scanner).ReadPackedStatus(w.host, w.cfg.Devices, health.Objects, 0, cache)
 		require.NoError(t, errors.Join(err, status.Unpack()))
 		r := health.Ring{Ring: ring.New([]*ring.Device{dev}, 3, [][]uint16{make([]uint16, 8)}), Disks: map[int]health.DeviceStatus{0: status.Devices["d1"]}}
 		for p := range uint32(8) {

@@ -57,7 +57,7 @@ type DeviceStatus struct {
 
 // ReadStatus reads the records that a node's daemons have written to its devices.
 func ReadStatus(h *host.Host, d devices.Config, kind Kind, policy int) (NodeStatus, error) {
-	return ReadPackedStatus(h, d, kind, policy, nil)
+	return new(Scanner).ReadPackedStatus(h, d, kind, policy, nil)
 }
 
 // PackedQuery is the query string with which a client accepts DeviceStatus.PackedVoters.
@@ -65,18 +65,20 @@ const PackedQuery = "voters=packed"
 
 // ReadPackedStatus is like ReadStatus, but takes most memberships from a cache, unless that is nil. They may
 // lag behind bit rot, so no repair of voters may depend on them.
-func ReadPackedStatus(h *host.Host, d devices.Config, kind Kind, policy int, voters *voterindex.Cache) (NodeStatus, error) {
+func (s *Scanner) ReadPackedStatus(h *host.Host, d devices.Config, kind Kind, policy int, voters *voterindex.Cache) (NodeStatus, error) {
 	a, query := NodeStatus{Devices: map[string]DeviceStatus{}}, host.StartStopwatch()
 	entries, err := h.FS.ReadDir(d.Root)
 	if err != nil {
 		return a, err
 	}
 	for _, e := range entries {
-		switch err := d.Check(h, e.Name()); {
-		case errors.Is(err, devices.ErrName), errors.Is(err, host.ErrNotDir):
-		case err != nil:
-			a.Devices[e.Name()] = DeviceStatus{Unusable: err.Error(), Refusal: devices.RefusalOf(err)}
-		default:
+		disk := s.unlessHung(h, e.Name(), func() *DeviceStatus {
+			switch err := d.Check(h, e.Name()); {
+			case errors.Is(err, devices.ErrName), errors.Is(err, host.ErrNotDir):
+				return nil
+			case err != nil:
+				return &DeviceStatus{Unusable: err.Error(), Refusal: devices.RefusalOf(err)}
+			}
 			disk := readDeviceStatus(h, path.Join(d.Root, e.Name()), kind, policy, voters)
 			if kind == Objects {
 				disk.AsyncPendings = readAsyncPendings(h.FS, path.Join(d.Root, e.Name(), indexed("async_pending", policy)), query)
@@ -85,7 +87,10 @@ func ReadPackedStatus(h *host.Host, d devices.Config, kind Kind, policy int, vot
 				disk.Full = st.Avail == 0 || !d.Reserve.Left(st, 1) || st.Files > 0 && st.FilesFree == 0
 				disk.Space = spaceOf(h.FS, disk.Path, st, d.Reserve)
 			}
-			a.Devices[e.Name()] = disk
+			return &disk
+		})
+		if disk != nil {
+			a.Devices[e.Name()] = *disk
 		}
 	}
 	a.Now = float64(h.Clock.Now().UnixMicro()) / 1e6 // last, or Shift would add the duration of the scan to all times
