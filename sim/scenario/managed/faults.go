@@ -67,7 +67,7 @@ func (o *Operator) disturbMachines(ctx context.Context, name string) {
 			o.sleep(5 * pollInterval) // for the first command
 			continue
 		}
-		if n > 0 && !o.awaitStep(rings) {
+		if n > 0 && !o.awaitStep(rings, convergenceBound) {
 			return
 		}
 		if undisturbed := n > 0 && rng.IntN(3) == 0; !undisturbed && o.world.Part(part) { // a fault also keeps the reconciler from hurrying
@@ -78,9 +78,9 @@ func (o *Operator) disturbMachines(ctx context.Context, name string) {
 	}
 }
 
-// awaitStep reports whether the rings have changed since a version. It returns false once the reconciler is idle.
-func (o *Operator) awaitStep(since uint64) bool {
-	for end := o.world.Elapsed() + convergenceBound; o.history.latest().RingsVersion == since; {
+// awaitStep reports whether the rings have changed since a version, within a time. It returns false once the reconciler is idle.
+func (o *Operator) awaitStep(since uint64, limit time.Duration) bool {
+	for end := o.world.Elapsed() + limit; o.history.latest().RingsVersion == since; {
 		doc := o.history.latest()
 		if idle, _ := reconcile.Idle(doc.Document); idle || !o.await(end-o.world.Elapsed(), func() bool { return o.history.latest() != doc }) {
 			return false

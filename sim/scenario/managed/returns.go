@@ -58,7 +58,7 @@ func (o *Operator) discardDisk(ctx context.Context, rng *rand.Rand) {
 
 // awaitMoment waits for some steps after a version of the rings, and a little longer.
 func (o *Operator) awaitMoment(rng *rand.Rand, rings uint64) {
-	for steps := pick(rng, 0, 1, 1, 1, 1, 2, 2, 3); steps > 0 && o.awaitStep(rings); steps-- {
+	for steps := pick(rng, 0, 1, 1, 1, 1, 2, 2, 3); steps > 0 && o.awaitStep(rings, 2*time.Minute); steps-- {
 		rings = o.history.latest().RingsVersion
 	}
 	o.sleep(between(rng, 0, pick(rng, time.Second, 10*time.Second, time.Minute)))
