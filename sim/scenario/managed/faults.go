@@ -67,7 +67,7 @@ func (o *Operator) disturbMachines(ctx context.Context, name string) {
 			o.sleep(5 * pollInterval) // for the first command
 			continue
 		}
-		if n > 0 && !o.awaitStep(rings) {
+		if n > 0 && !o.awaitStep(rings, convergenceBound) {
 			return
 		}
 		if undisturbed := n > 0 && rng.IntN(3) == 0; !undisturbed && o.world.Part(part) { // a fault also keeps the reconciler from hurrying
@@ -78,9 +78,9 @@ func (o *Operator) disturbMachines(ctx context.Context, name string) {
 	}
 }
 
-// awaitStep reports whether the rings have changed since a version. It returns false once the reconciler is idle.
-func (o *Operator) awaitStep(since uint64) bool {
-	for end := o.world.Elapsed() + convergenceBound; o.history.latest().RingsVersion == since; {
+// awaitStep reports whether the rings have changed since a version, within a time. It returns false once the reconciler is idle.
+func (o *Operator) awaitStep(since uint64, limit time.Duration) bool {
+	for end := o.world.Elapsed() + limit; o.history.latest().RingsVersion == since; {
 		doc := o.history.latest()
 		if idle, _ := reconcile.Idle(doc.Document); idle || !o.await(end-o.world.Elapsed(), func() bool { return o.history.latest() != doc }) {
 			return false
@@ -89,7 +89,7 @@ func (o *Operator) awaitStep(since uint64) bool {
 	return true
 }
 
-// disturbMachine lets one machine fail, or all lose power. It returns when the fault is over, or the machine has been given up.
+// disturbMachine lets one machine fail, or two in turn, or all lose power. It returns when the fault is over, or the machine has been given up.
 func (o *Operator) disturbMachine(ctx context.Context, rng *rand.Rand) {
 	m, lasts := o.anyMember(rng), between(rng, 5*time.Second, 50*time.Second)
 	mode := pick(rng, disk.DropUnsynced, disk.RandomSubset, disk.KeepMetadata)
@@ -116,6 +116,10 @@ func (o *Operator) disturbMachine(ctx context.Context, rng *rand.Rand) {
 		m.dead = true
 	default:
 		o.interrupt(ctx, m, kind, mode, lasts, 1+rng.Int64N(30))
+		if o.founder == nil && rng.IntN(4) == 0 {
+			o.sleep(retryTime)
+			o.failAnother(ctx, rng, m)
+		}
 	}
 }
 
