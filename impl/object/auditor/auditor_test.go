@@ -282,6 +282,38 @@ func TestVanished(t *testing.T) {
 	})
 }
 
+// A write changes its suffix before the invalidation is merged into the hashes, which is no sign of damage.
+func TestWritesDuringAnAuditAreNotReported(t *testing.T) {
+	bubble(t, func(t *testing.T, n *node) {
+		const objects = 3
+		for i := range objects {
+			n.put("d1", 1, fmt.Sprint("o", i), "body")
+		}
+		d, err := n.disks.Device("d1")
+		require.NoError(t, err)
+		_, err = d.Hashes(t.Context(), n.swift.Policies.Default(), 1, nil)
+		require.NoError(t, err)
+		time.Sleep(time.Hour)
+
+		// The auditor saves hashes.pkl, to merge this invalidation, just before it begins to hash.
+		n.put("d1", 1, "new", "body")
+		hashing := make(chan struct{}, 1)
+		device := n.machine.Disk("/srv/node/d1")
+		device.SetRule("hashing", disk.Rule{Ops: disk.OpTruncate, Path: "**/hashes.invalid", Notify: hashing})
+		device.SetRule("slow", disk.Rule{Ops: disk.OpReadDir, Path: "/objects/1", Delay: time.Second})
+		var writer sync.WaitGroup
+		writer.Go(func() {
+			<-hashing
+			time.Sleep(time.Second / 2)
+			n.put("d1", 1, "o1", "changed")
+		})
+		require.NoError(t, n.auditor("zero_byte_files_per_second = 0").Once(t.Context()))
+		writer.Wait()
+		require.NotContains(t, n.log.String(), "out of date")
+		require.False(t, n.reads[0].Gone)
+	})
+}
+
 // An interrupted scan resumes where it stopped, even in a new process.
 func TestResume(t *testing.T) {
 	bubble(t, func(t *testing.T, n *node) {

@@ -218,13 +218,13 @@ func (s *scan) reportHealth(r health.AuditResult) {
 // and so could not be audited. gone reports that some did, which other nodes may have copies
 // of; known reports that the check succeeded.
 func (s *scan) verifyHashes(d *diskfile.Device, p *policy.Policy, n uint32) (gone, known bool) {
-	wrong, lost, err := d.VerifyHashes(s.ctx, p, n)
+	_, lost, err := d.VerifyHashes(s.ctx, p, n)
 	if err != nil && s.ctx.Err() == nil {
 		s.recordError(err)
 	}
-	if wrong > 0 {
+	if lost > 0 {
 		s.log(slog.LevelWarn, "suffix hashes were out of date; invalidated them for replication", slog.String("device", d.Name),
-			slog.Int("policy", p.Index), slog.Uint64("partition", uint64(n)), slog.Int("suffixes", wrong))
+			slog.Int("policy", p.Index), slog.Uint64("partition", uint64(n)), slog.Int("suffixes", lost))
 	}
 	return lost > 0, err == nil
 }

@@ -45,10 +45,10 @@ func (d *Device) CountedHashes(ctx context.Context, p *policy.Policy, partition 
 	return hashes, r.hashed, err
 }
 
-// VerifyHashes rehashes every suffix of a partition and returns in wrong the number that had
-// changed without being invalidated. File system repairs and operators cause that, as do power
-// cuts under Python Swift. The invalidation of a very recent write may still be pending, so
-// gone counts only those wrong suffixes that have had no recent write.
+// VerifyHashes rehashes every suffix of a partition, and returns in wrong the number whose stored
+// hash differed. Writes in progress cause that, because their invalidation follows them. gone counts
+// the others, which had changed without being invalidated. File system repairs and operators cause
+// that, as do power cuts under Python Swift.
 func (d *Device) VerifyHashes(ctx context.Context, p *policy.Policy, partition uint32) (wrong, gone int, err error) {
 	r := &rehash{dev: d, policy: p, all: true, part: d.partitionDir(p, partition), packed: d.packedView(p, partition)}
 	_, err = r.do(ctx)
@@ -93,7 +93,7 @@ type rehash struct {
 	table  hashTable
 	hashed int  // number of suffixes rehashed
 	wrong  int  // suffixes whose stored hash was wrong
-	gone   int  // wrong suffixes without recent writes
+	gone   int  // wrong suffixes that no concurrent change explains
 	full   bool // the device had no space to save the hashes
 
 	emptied    []string    // with Config.PackTombstones, the suffix directories that have lost a hash directory
@@ -145,12 +145,7 @@ func (r *rehash) run(ctx context.Context) (saved bool, err error) {
 	if known.valid && r.all {
 		changed = !maps.Equal(known.suffixes, r.table.suffixes)
 		wrong := slices.DeleteFunc(known.mismatches(r.table), r.packed.hasAged)
-		r.wrong, r.gone = len(wrong), 0
-		for _, s := range wrong {
-			if r.noRecentWrites(path.Join(r.part, s)) {
-				r.gone++
-			}
-		}
+		r.wrong, r.gone = len(wrong), r.countUnexplained(wrong)
 	}
 	if !changed {
 		return true, nil
@@ -208,6 +203,25 @@ func (r *rehash) hashSuffixes(ctx context.Context, suffixes []string) error {
 		}
 	}
 	return nil
+}
+
+// countUnexplained counts the suffixes that have neither been invalidated while the partition was hashed, nor
+// have had a write whose invalidation may be yet to come.
+func (r *rehash) countUnexplained(suffixes []string) (n int) {
+	if len(suffixes) == 0 {
+		return 0
+	}
+	var invalidated []string
+	if journal, err := r.dev.fs.OpenFile(path.Join(r.part, invalidFile), host.ReadOnly, 0); err == nil {
+		invalidated, _, _ = readInvalid(journal) // an unreadable journal explains nothing
+		_ = journal.Close()                      // only read from
+	}
+	for _, s := range suffixes {
+		if !slices.Contains(invalidated, s) && r.noRecentWrites(path.Join(r.part, s)) {
+			n++
+		}
+	}
+	return n
 }
 
 // recentWriteWindow is how long after a write its invalidation may still be pending.
