@@ -122,7 +122,8 @@ func (d *db) mergeBesideAppends(ctx context.Context, rows []broker.Row) error {
 // readPending reads the entries from an offset on. The file may have any size, so it passes each
 // full batch to flush, and returns only the rest. A missing pending file is not an error. If
 // writeback has failed, the page cache may have dropped rows, so it also reads the write-ahead
-// log, which has them until they are merged or it is checkpointed.
+// log, which has them until they are merged or it is checkpointed. Callers that
+// race with appends and merges use peekPending.
 func (d *db) readPending(from int64, flush func([]broker.Row) error) (rest []broker.Row, end int64, err error) {
 	f, err := d.pool.host.FS.OpenFile(d.pendingFile(), host.ReadOnly, 0)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -228,21 +228,28 @@ func (d *db) mergeRest(ctx context.Context, done int64, more []broker.Row, fn fu
 // parsePending returns the valid entries, and reports whether all were valid. An entry torn by
 // a crash was never acknowledged.
 func (d *db) parsePending(text []byte) (items []broker.Row, all bool) {
-	all = true
+	items, invalid := d.parseEntries(text)
+	for _, err := range invalid {
+		rare.PendingTorn.Hit()
+		d.pool.host.Log.Warn("Invalid pending entry skipped", "file", d.pendingFile(), "error", err.Error())
+	}
+	return items, len(invalid) == 0
+}
+
+// parseEntries returns the valid entries, and the errors of the others.
+func (d *db) parseEntries(text []byte) (items []broker.Row, invalid []error) {
 	for entry := range bytes.SplitSeq(text, []byte{':'}) {
 		if len(entry) == 0 {
 			continue
 		}
 		r, err := d.parseEntry(entry)
 		if err != nil {
-			rare.PendingTorn.Hit()
-			d.pool.host.Log.Warn("Invalid pending entry skipped", "file", d.pendingFile(), "error", err.Error())
-			all = false
+			invalid = append(invalid, err)
 			continue
 		}
 		items = append(items, r)
 	}
-	return items, all
+	return items, invalid
 }
 
 func (d *db) parseEntry(entry []byte) (broker.Row, error) {

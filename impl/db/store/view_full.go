@@ -42,7 +42,7 @@ func (d *db) allUnmergedRows() ([]broker.Row, error) {
 	if err != nil {
 		return nil, err
 	}
-	pending, _, err := d.readPending(0, refuseBatch)
+	pending, err := d.peekPending()
 	if err == nil && len(pending)+len(logged) > broker.MaxUnmerged {
 		err = errTooManyRows
 	}

@@ -128,7 +128,7 @@ func (d *db) unmergedRows() []broker.Row {
 	if info.Size() > d.pool.caps.stop {
 		return nil
 	}
-	pending, _, err := d.readPending(0, refuseBatch)
+	pending, err := d.peekPending()
 	if err != nil {
 		return waiting
 	}
