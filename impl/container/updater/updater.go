@@ -327,7 +327,9 @@ func (s *pass) updateAccount(ctx context.Context, c *store.Container, info *brok
 	switch {
 	case good >= swift.Majority(len(statuses)):
 		s.count(&s.reported, "successes")
-		return c.Update(ctx, func(x *broker.ContainerTx) error { return x.SetReported(info) })
+		return c.Update(ctx, func(x *broker.ContainerTx) error {
+			return x.Bookkeep(func() error { return x.SetReported(info) })
+		})
 	case notFound == len(statuses) && s.once:
 		s.count(&s.failed, "failures")
 		if err := c.Quarantine(ctx, errors.New("no account replicas exist")); !swift.Is(err, swift.Corrupt) {

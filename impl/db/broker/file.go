@@ -258,7 +258,7 @@ func (f *File) writeTx(ctx context.Context, fn func(*Tx) error) error {
 	if err != nil {
 		return err
 	}
-	before := f.pagesWritten()
+	before, changesBefore := f.pagesWritten(), f.conn.TotalChanges()
 	err = t.migrate()
 	if err == nil {
 		err = t.checked(func() error { return fn(t) }, checkTimesAdvance)
@@ -268,7 +268,7 @@ func (f *File) writeTx(ctx context.Context, fn func(*Tx) error) error {
 		f.rollback(ctx, &err)
 		return err
 	}
-	if err := t.exec("COMMIT"); err != nil {
+	if err := t.commit(f.conn.TotalChanges() - changesBefore); err != nil {
 		return err
 	}
 	switch wrote := f.pagesWritten() != before; {

@@ -9,8 +9,9 @@ import (
 
 // Tx is a transaction that is open on the connection of f.
 type Tx struct {
-	f       *File
-	durable bool // see RequireDurable
+	f        *File
+	durable  bool  // see RequireDurable
+	bookkept int64 // the rows that Bookkeep has changed
 }
 
 // RequireDurable makes the commit sync the directory even if the transaction changes nothing. An earlier commit

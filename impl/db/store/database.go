@@ -126,7 +126,9 @@ func (b *Database) Syncs(ctx context.Context, incoming bool) ([]broker.SyncPoint
 
 // MergeSyncs advances sync points; it never moves them back.
 func (b *Database) MergeSyncs(ctx context.Context, points []broker.SyncPoint, incoming bool) error {
-	return b.update(ctx, "MergeSyncs", func(t *broker.Tx) error { return t.MergeSyncs(points, incoming) })
+	return b.update(ctx, "MergeSyncs", func(t *broker.Tx) error {
+		return t.Bookkeep(func() error { return t.MergeSyncs(points, incoming) })
+	})
 }
 
 // NewID gives a database that was copied from the replica remoteID its own ID, and records

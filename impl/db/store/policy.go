@@ -36,7 +36,9 @@ func (c *Container) ReconcilerSync(ctx context.Context) (int64, error) {
 
 // SetReconcilerSync sets the value that ReconcilerSync returns.
 func (c *Container) SetReconcilerSync(ctx context.Context, point int64) error {
-	return c.Update(ctx, func(x *broker.ContainerTx) error { return x.SetReconcilerSync(point) })
+	return c.Update(ctx, func(x *broker.ContainerTx) error {
+		return x.Bookkeep(func() error { return x.SetReconcilerSync(point) })
+	})
 }
 
 // SetContainerSyncPoints records the progress of container sync. A nil point is left
