@@ -93,15 +93,14 @@ func netKinds() []Kind {
 func diskKinds() []Kind {
 	broken := Severity{Impairs: true}
 	p := Arg{Name: "p", Type: Probability, Default: "1", Min: 0, Max: 1, Doc: "fraction of operations affected"}
+	op := Arg{Name: "op", Type: Choice, Default: "any", Choices: []string{"any", "read", "write", "fsync", "open"}, Doc: "operations affected"}
 	files := Arg{Name: "files", Type: Count, Default: "1", Min: 1, Max: 1000, Doc: "number of .data files to damage"}
 	path := Arg{Name: "path", Type: Text, Default: "", Doc: "glob of the affected files, relative to the device; all files if omitted"}
 	return []Kind{
 		{
 			Name: "disk-eio", Target: Device, Peer: Never, Severity: broken,
-			Doc: "Operations on the device fail with an input/output error. After a failed fsync the pages are marked clean, as on Linux, and their data is lost.",
-			Args: []Arg{{
-				Name: "op", Type: Choice, Default: "any", Choices: []string{"any", "read", "write", "fsync", "open"}, Doc: "operations that fail",
-			}, p, path},
+			Doc:  "Operations on the device fail with an input/output error. After a failed fsync the pages are marked clean, as on Linux, and their data is lost.",
+			Args: []Arg{op, p, path},
 		},
 		{
 			Name: "disk-full", Target: Device, Peer: Never, Severity: broken,
@@ -109,8 +108,8 @@ func diskKinds() []Kind {
 		},
 		{
 			Name: "disk-slow", Target: Device, Peer: Never, Severity: broken,
-			Doc:  "Every operation on the device takes longer.",
-			Args: []Arg{{Name: "delay", Type: Duration, Default: "50ms", Min: ms / 10, Max: 30 * second, Doc: "added to each operation"}, p},
+			Doc:  "Operations on the device take longer.",
+			Args: []Arg{{Name: "delay", Type: Duration, Default: "50ms", Min: ms / 10, Max: 30 * second, Doc: "added to each operation"}, op, p},
 		},
 		{
 			Name: "disk-stall", Target: Device, Peer: Never, For: Must, Severity: broken,

@@ -107,7 +107,7 @@ func (r *rule) affects(method string) bool {
 	switch r.event.Kind {
 	case "disk-full", "disk-readonly":
 		return !reads
-	case "disk-eio":
+	case "disk-eio", "disk-slow":
 		switch r.args.Text("op") {
 		case "read":
 			return reads

@@ -7,10 +7,12 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"time"
 
 	"apus/faults/catalog"
 	"apus/faults/plan"
 	"apus/impl/host"
+	"apus/impl/storage/label"
 	"apus/sim/disk"
 )
 
@@ -51,12 +53,13 @@ func (c *Cluster) applyDisk(e plan.Event, m *machine, device string) (func(conte
 	switch e.Kind {
 	case "disk-eio":
 		rule = disk.Rule{Err: host.ErrIO, Ops: diskOps(args.Text("op")), Prob: args.Float("p"), Path: args.Text("path")}
+		return m.awaitRecheck(at, c.setDiskRule(e, m, device, rule)), nil
 	case "disk-full":
 		rule = unwritable("full")
 	case "disk-readonly":
 		rule = unwritable("readonly")
 	case "disk-slow":
-		rule = disk.Rule{Delay: args.Duration("delay"), Prob: args.Float("p")}
+		rule = disk.Rule{Delay: args.Duration("delay"), Ops: diskOps(args.Text("op")), Prob: args.Float("p")}
 	case "disk-stall":
 		rule = disk.Rule{Stall: true}
 	case "disk-writeback":
@@ -91,6 +94,20 @@ func (c *Cluster) setDiskRule(e plan.Event, m *machine, device string, rule disk
 			d.ClearRule(id)
 		}
 		return nil
+	}
+}
+
+// awaitRecheck makes the end of a fault last until the servers use the device again, if its failed reads have taken it out of service.
+func (m *machine) awaitRecheck(at string, clear func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		err := clear(ctx)
+		isMarked := func(server string) bool {
+			return label.Device{FS: m.disks.Inspector("judge"), Dir: at, Data: label.Data{Server: server}}.IsMarked()
+		}
+		if slices.ContainsFunc([]string{"account", "container", "object"}, isMarked) {
+			time.Sleep(label.RecheckInterval)
+		}
+		return err
 	}
 }
 

@@ -76,8 +76,10 @@ func probe(h *host.Host, sw *config.Swift, dir string) error {
 		return fmt.Errorf("%s cannot be written: %w", dir, err)
 	}
 	for _, server := range []daemon.Kind{daemon.AccountServer, daemon.ContainerServer, daemon.ObjectServer} {
-		state, err := label.Device{FS: h.FS, Dir: dir, Data: daemon.LabelData(h, server, sw), Hasher: sw.Hasher}.Examine()
-		if state.Refusal != nil {
+		device := label.Device{FS: h.FS, Dir: dir, Data: daemon.LabelData(h, server, sw), Hasher: sw.Hasher}
+		listErr := device.ProbeReads(h.Clock.Now())
+		state, err := device.Examine()
+		if err = errors.Join(listErr, err); state.Refusal != nil {
 			return fmt.Errorf("%s is out of service, because %s", dir, state.Refusal.Reason)
 		} else if isFault(err) {
 			return fmt.Errorf("%s cannot be read: %w", dir, err)

@@ -164,3 +164,20 @@ func TestDatabaseWithUnorderedRowsIsQuarantined(t *testing.T) {
 		require.True(t, swift.Is(err, swift.Corrupt), "%v", err)
 	})
 }
+
+func TestDiskThatFailsAllReadsQuarantinesNoDatabase(t *testing.T) {
+	m, _ := simDisk(t, 1)
+	onDisk(t, m.Process("before"), func(p *Pool) {
+		for i := range 10 {
+			newContainer(t, p, fmt.Sprint("c", i))
+		}
+	})
+	onDisk(t, badSectors{m.Process("after")}, func(p *Pool) {
+		_, err := p.Container("sda", "7", "AUTH_test", "c0").ReplicationInfo(bg)
+		require.ErrorContains(t, err, "its disk fails reads")
+		_, err = p.host.FS.Stat("/sda/quarantined")
+		require.ErrorIs(t, err, fs.ErrNotExist)
+		_, err = p.host.FS.Stat("/sda/labels/container.unreadable")
+		require.NoError(t, err)
+	})
+}

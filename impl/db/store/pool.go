@@ -13,6 +13,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/perturb"
+	"apus/impl/storage/label"
 	"apus/impl/swift"
 )
 
@@ -31,9 +32,10 @@ type Pool struct {
 	wg     sync.WaitGroup // the janitor
 	active sync.WaitGroup // databases in use
 	// unsynced has the directories in which a write may be visible but not durable. It outlives their open databases.
-	unsynced sync.Map
-	versions memo[fileVersion]
-	devices  struct {
+	unsynced   sync.Map
+	versions   memo[fileVersion]
+	readErrors label.ReadErrors
+	devices    struct {
 		sync.Mutex
 		known map[string]*device // by path
 	}

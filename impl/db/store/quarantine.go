@@ -15,6 +15,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/rare"
+	"apus/impl/storage/label"
 	"apus/impl/swift"
 )
 
@@ -30,14 +31,15 @@ func (d *db) confirmDamage(ctx context.Context, reason error, read func(*broker.
 }
 
 // quarantine moves the database directory to quarantine and returns an error of kind Corrupt.
-// After a read error it first reads the files again, since the device may have dropped out
-// only briefly. The caller holds d.files and .lock.
+// The caller holds d.files and .lock.
 func (d *db) quarantine(reason error) error {
 	if d.pool.cfg.KeepDamaged {
 		return swift.E("broker", d.file, swift.Corrupt, reason)
 	}
-	if broker.IsUnreadable(reason) && !d.unreadable() {
-		return broker.Unavailable(d.file, errors.New("transient read error: "+reason.Error()))
+	if broker.IsUnreadable(reason) {
+		if err := d.checkReadError(reason); err != nil {
+			return broker.Unavailable(d.file, err)
+		}
 	}
 	fsys, device := d.pool.host.FS, broker.DeviceOf(d.file)
 	target := path.Join(device, "quarantined", d.kind.Datadir, path.Base(d.dir))
@@ -61,6 +63,17 @@ func (d *db) quarantine(reason error) error {
 		rare.DatabaseQuarantined.Hit()
 	}
 	return swift.E("broker.quarantine", d.file, swift.Corrupt, fmt.Errorf("quarantined to %s: %w", target, reason))
+}
+
+// checkReadError returns nil if the cause of a read error is in the sectors of the database. The device may instead
+// have dropped out briefly, or fail all its reads.
+func (d *db) checkReadError(reason error) error {
+	if !d.unreadable() {
+		return errors.New("transient read error: " + reason.Error())
+	}
+	p := d.pool
+	dev := label.Device{FS: p.host.FS, Dir: broker.DeviceOf(d.file), Data: LabelData(p.host, p.hasher, d.kind), Hasher: p.hasher}
+	return p.readErrors.Check(dev, p.host.Clock.Now())
 }
 
 // unreadable reports whether an existing file of the database cannot be read.

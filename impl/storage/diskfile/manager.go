@@ -22,6 +22,7 @@ import (
 	"apus/impl/lib/groupcommit"
 	"apus/impl/storage/ballast"
 	"apus/impl/storage/devices"
+	"apus/impl/storage/label"
 	"apus/impl/storage/redolog"
 	"apus/impl/storage/voterindex"
 	"apus/impl/swift"
@@ -93,6 +94,7 @@ type Manager struct {
 
 	ballotsParser caspaxos.Parser
 	voterIndexes  voterindex.Cache
+	readErrors    label.ReadErrors
 	opened        statcache.Cache[cachedFile]          // by hash directory
 	memberships   statcache.Cache[caspaxos.Membership] // of ballots files without promises
 	host          *host.Host

@@ -13,6 +13,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/rare"
 	"apus/impl/storage/devices"
+	"apus/impl/storage/label"
 )
 
 const quarantineDir = "quarantined"
@@ -65,6 +66,11 @@ var errUnlistable = errors.New("the directory cannot be listed")
 // other processes have written since corrupt was listed are moved back. If corrupt is empty,
 // nothing is moved back.
 func (o *Object) moveToQuarantine(reason error, corrupt []string) error {
+	if label.IsReadError(reason) {
+		if err := o.dev.checkReadError(); err != nil {
+			return err
+		}
+	}
 	if o.CheckQuarantine != nil {
 		if err := o.CheckQuarantine(); err != nil {
 			return err
@@ -77,6 +83,13 @@ func (o *Object) moveToQuarantine(reason error, corrupt []string) error {
 		return err
 	}
 	return o.moveAside(reason, corrupt)
+}
+
+// checkReadError returns a refusal if the disk is at fault for a read error, and not only the sectors of one file.
+func (d *Device) checkReadError() error {
+	m := d.m
+	dev := label.Device{FS: d.fs, Dir: d.Path, Data: LabelData(d.fs, m.hasher, false), Hasher: m.hasher}
+	return m.readErrors.Check(dev, m.host.Clock.Now())
 }
 
 // moveAside is the part of moveToQuarantine that moves the files. The caller has invalidated the suffix.

@@ -117,11 +117,33 @@ func (g *Guard) previous(dir string) *verdict {
 // current returns the last verdict, or a new one if that has expired.
 func (g *Guard) current(dir string) *verdict {
 	// The wall clock also shows the time for which the machine was suspended.
-	if v := g.previous(dir); v != nil && v.age.Elapsed() < perturb.Choose(perturb.LabelVerdictExpiry, v.lifetime, 0) && g.host.Clock.Now().Sub(v.at) < g.timing.tolerance() {
+	last := g.previous(dir)
+	if v := last; v != nil && v.age.Elapsed() < perturb.Choose(perturb.LabelVerdictExpiry, v.lifetime, 0) && g.host.Clock.Now().Sub(v.at) < g.timing.tolerance() {
 		return v
 	}
-	v, _, _ := g.judging.Do(dir, func() (any, error) { return g.judge(dir, nil), nil })
-	return v.(*verdict)
+	judge := func() (any, error) { return g.judge(dir, nil), nil }
+	if last.cause() != CauseUnreadable {
+		v, _, _ := g.judging.Do(dir, judge)
+		return v.(*verdict)
+	}
+	select {
+	case judged := <-g.judging.DoChan(dir, judge):
+		return judged.Val.(*verdict)
+	case <-time.After(recheckPatience):
+		return last
+	}
+}
+
+// recheckPatience is how long a request waits to learn whether an unreadable device has recovered. A disk can
+// take many seconds for each read that it fails.
+const recheckPatience = 100 * time.Millisecond
+
+// cause returns that of the refusal, or "". v may be nil.
+func (v *verdict) cause() string {
+	if v == nil || v.Refusal == nil {
+		return ""
+	}
+	return v.Refusal.Cause
 }
 
 // judge makes a new verdict. If s is nil, it asks the peers when that is necessary.
@@ -154,13 +176,19 @@ type cleanLabel struct {
 	version host.Version
 }
 
-// examine is like Device.Examine, but costs one stat while a clean label stays unchanged.
+// examine is like Device.Examine, but costs two stats while a clean label stays unchanged. It removes an outdated mark.
 func examine(d Device, last *verdict) (State, *cleanLabel, error) {
+	if d.IsMarked() {
+		if refusal := d.recheckReads(); refusal != nil {
+			return d.unreadableState(refusal), nil, nil
+		}
+		_ = d.unmark() // the next verdict tries again
+	}
 	version := host.VersionOf(d.FS, d.file())
 	if last != nil && last.clean != nil && last.clean.version == version {
 		return State{Label: last.clean.Label}, last.clean, nil
 	}
-	s, err := d.Examine()
+	s, err := d.examineLabel()
 	if err != nil || s.sampled || s.Refusal != nil || version == (host.Version{}) {
 		return s, nil, err
 	}
@@ -216,14 +244,8 @@ func (g *Guard) consult(d Device, v, last *verdict, s *survey) *survey {
 }
 
 func (g *Guard) logChange(dir string, last, v *verdict) {
-	cause := func(v *verdict) string {
-		if v == nil || v.Refusal == nil {
-			return ""
-		}
-		return v.Refusal.Cause
-	}
-	switch cause(v) {
-	case cause(last):
+	switch v.cause() {
+	case last.cause():
 	case "":
 		g.host.Log.Warn("device is back in service", slog.String("path", dir))
 	case CauseWaiting:

@@ -28,12 +28,22 @@
 // of them has served the device. Databases without a label are dated by the device's objects too, and
 // are taken as current if it has none. As peers, those programs count toward the majority, but are no witnesses.
 //
+// # Failing reads
+//
+// A file that cannot be read is quarantined, and replication writes it to other sectors. That is no
+// remedy if the disk fails every read. So a read error is first followed by reads of other files,
+// past the page cache ([ReadErrors]). If most of them fail, and at least ten, nothing is quarantined. If seven in
+// eight fail, the device is marked. A Guard that finds the mark takes a sample of its own, and refuses the
+// device until most reads work again. Only I/O errors count: wrong checksums can have a cause that all
+// disks share, such as a wrong configuration.
+//
 // # Format
 //
 // A label is the JSON form of [Label] in <device>/labels/{account,container,object}.json, where Swift does
 // not look. It is replaced atomically, only by the server and by [Device.Accept], and never during a
 // request. The object server's file has the attribute user.apus.label. A label that cannot be parsed
-// counts as absent.
+// counts as absent. The mark is the empty file {account,container,object}.unreadable beside it, which any
+// process creates and removes.
 package label
 
 import (
@@ -68,6 +78,7 @@ const (
 	CauseStale          = "stale"
 	CauseWaiting        = "waiting_for_peers"
 	CauseCorrupt        = "mostly_corrupt"
+	CauseUnreadable     = "unreadable"
 )
 
 // Label is what one server has recorded about a device. Its zero value stands for a missing label.
@@ -89,7 +100,7 @@ type Device struct {
 	Dir    string
 	Data   Data
 	Hasher swift.Hasher
-	// SwiftDir is the directory of swift.conf, for messages.
+	// SwiftDir is the directory of swift.conf, for messages. It may be empty.
 	SwiftDir string
 }
 
@@ -181,7 +192,10 @@ func (d Device) Accept(now time.Time) error {
 	}
 	l := Label{History: old.History, Accepted: now.UTC()} // a new salt makes running processes forget their findings
 	l.Served, l.Joined = l.Served.with(now, 0), l.Joined.with(now, 0)
-	return d.write(l)
+	if err := d.write(l); err != nil {
+		return err
+	}
+	return d.unmark()
 }
 
 // State is what a device itself tells about its fitness for service.
@@ -198,6 +212,21 @@ type State struct {
 // Examine reads the label and, if that is not enough, a sample of the data. It changes nothing. The
 // error is that of reading the label; the state is then that of a device without one.
 func (d Device) Examine() (State, error) {
+	if d.IsMarked() {
+		if refusal := d.recheckReads(); refusal != nil {
+			return d.unreadableState(refusal), nil
+		}
+	}
+	return d.examineLabel()
+}
+
+func (d Device) unreadableState(refusal *devices.Refusal) State {
+	l, _, _ := d.read() // it may be as unreadable as the data
+	return State{Label: l, Refusal: refusal}
+}
+
+// examineLabel is Examine for a device whose reads work.
+func (d Device) examineLabel() (State, error) {
 	l, lostCanary, err := d.read()
 	s := State{Label: l, unproven: err != nil}
 	otherHash := l.Salt != "" && l.Fingerprint != d.fingerprint(l.Salt)

@@ -13,8 +13,12 @@ import (
 
 // refuse returns a refusal whose remedy ends with the command that overrides it, and what that costs.
 func (d Device) refuse(cause, reason, remedy, cost string) *devices.Refusal {
+	command := "apus label --accept "
+	if d.SwiftDir != "" {
+		command += "--swift-dir " + usertext.ShellWord(d.SwiftDir) + " "
+	}
 	return &devices.Refusal{Dir: d.Dir, Cause: cause, Reason: reason, Remedy: fmt.Sprintf(
-		"%s. To use the device as it is, %s, run: apus label --accept --swift-dir %s %s", remedy, cost, usertext.ShellWord(d.SwiftDir), usertext.ShellWord(d.Dir))}
+		"%s. To use the device as it is, %s, run: %s", remedy, cost, command+usertext.ShellWord(d.Dir))}
 }
 
 func (d Device) refuseHash(evidence string) *devices.Refusal {
@@ -56,20 +60,26 @@ func (d Device) refuseWaiting(since time.Time, s *survey) *devices.Refusal {
 const (
 	// minCorrupt is the least number of corrupt items in a sample that stops an auditor.
 	minCorrupt = 10
-	// acceptedFor is how long auditors quarantine without limit after Accept.
+	// acceptedFor is how long files are quarantined without limit after Accept.
 	acceptedFor = 30 * 24 * time.Hour
 )
+
+// isAccepted reports whether the operator has recently overridden the checks.
+func (d Device) isAccepted(now time.Time) bool {
+	l, _, _ := d.read() // an unreadable label overrides nothing
+	return now.Sub(l.Accepted) < acceptedFor
+}
 
 // CheckQuarantine returns a refusal if most of a sample is corrupt. The cause is then probably not in
 // the files, and an auditor must leave them in place.
 func (d Device) CheckQuarantine(ctx context.Context, now time.Time) *devices.Refusal {
 	s := d.Sample(ctx)
 	bad := s.Size() - s[Intact]
-	if bad < minCorrupt || bad <= s[Intact] {
+	if bad < minCorrupt || bad <= s[Intact] || d.isAccepted(now) {
 		return nil
 	}
-	if l, _, _ := d.read(); now.Sub(l.Accepted) < acceptedFor { // an unreadable label overrides nothing
-		return nil
+	if r := d.checkReads(now); r != nil {
+		return r
 	}
 	return d.refuse(CauseCorrupt, fmt.Sprintf("%d of %d sampled %ss are corrupt", bad, s.Size(), d.Data.Server),
 		"Compare swift.conf with that of the other nodes, then check the kernel log, the controller and the disk",

@@ -101,15 +101,22 @@ func (d Device) isEmpty() bool {
 
 // partitions returns the partition directories of all storage policies in random order.
 func (d Device) partitions() (all []string, err error) {
-	dirs, err := d.list(d.Dir)
+	dirs, err := d.dataDirs(d.Dir)
 	for _, dir := range dirs {
-		if base, _, _ := strings.Cut(path.Base(dir), "-"); base == d.Data.Server+"s" {
-			more, lerr := d.list(dir)
-			all, err = append(all, more...), errors.Join(err, lerr)
-		}
+		more, lerr := d.list(dir)
+		all, err = append(all, more...), errors.Join(err, lerr)
 	}
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	return all, err
+}
+
+// dataDirs returns the directories in parent that have the server's data, one for each storage policy.
+func (d Device) dataDirs(parent string) ([]string, error) {
+	dirs, err := d.list(parent)
+	return slices.DeleteFunc(dirs, func(dir string) bool {
+		base, _, _ := strings.Cut(path.Base(dir), "-")
+		return base != d.Data.Server+"s"
+	}), err
 }
 
 // walk calls visit with one data file of each hash directory that is depth levels below dir,
