@@ -306,10 +306,24 @@ func (c *call) needsPrimaries(t target, purpose fanout.Purpose) bool {
 	return t.policy.Strong || purpose == fanout.Writing && (role == objectlock.Versions || t.container.VersionsContainer() != "" || c.hasObjectLock(t, bucket))
 }
 
+// isStrongFor is fanout.NodeOptions.Strong for the call's requests about a path.
+func (c *call) isStrongFor(p swift.Path) bool {
+	switch {
+	case p.IsObject():
+		return c.policy != nil && c.policy.Strong
+	case c.req.Method != updateVerb:
+		return false
+	case p.Account == swift.RecordsAccount: // only the expirer reads these rows, minutes later
+		return true
+	}
+	return info.RequiresMajority(c.req) && c.swift.Policies.HasStrong()
+}
+
 func (c *call) nodesFor(r *ring.Ring, p swift.Path, prefs *fanout.Preferences, purpose fanout.Purpose) *fanout.Nodes {
 	o := fanout.NodeOptions{
 		Preferences: prefs, Purpose: purpose, Voters: c.voters, Failures: &c.req.Meta.Failures, Refusals: &c.refusals, AwaitSlow: c.req.Meta.AwaitSlowNodes,
 		Replication: isTrue(c.req.Header.Get(swift.BackendUseReplicationNetwork)),
+		Strong:      c.isStrongFor(p),
 	}
 	if c.opts.logHandoffs {
 		o.Log = c.log()

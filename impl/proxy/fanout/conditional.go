@@ -74,6 +74,7 @@ type conditional struct {
 	server         string // ServerObject if empty
 	unsupported    bool   // a node does not support the protocol
 	includeLimited bool   // also query error-limited nodes
+	retried        bool   // an attempt has failed
 	upload         *stagedUpload
 	members        int // of the voter configuration; fewer than the nodes while a sole voter serves
 	// unsettled lists the nodes that were last sent a ballot, unless all have accepted it.
@@ -116,6 +117,7 @@ func (f *Fanout) Conditional(ctx context.Context, r ConditionalRequest) (a Resul
 		if a, at, retry, err = c.attempt(); err != nil || !retry {
 			return a, at, err
 		}
+		c.retried = true
 		rare.ConditionRetried.Hit()
 	}
 	return a, at, nil

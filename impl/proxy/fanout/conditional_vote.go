@@ -23,7 +23,9 @@ import (
 // loadPrimaries sets c.nodes to the partition's primaries, ignoring preferences and error
 // limiting, because only primaries vote.
 func (c *conditional) loadPrimaries() {
-	c.iter = c.f.NodesFor(c.r.Ring, c.r.Partition, NodeOptions{Replication: c.r.Replication, Failures: c.r.Failures, Refusals: c.r.Refusals})
+	c.iter = c.f.NodesFor(c.r.Ring, c.r.Partition, NodeOptions{
+		Replication: c.r.Replication, Failures: c.r.Failures, Refusals: c.r.Refusals, Strong: c.r.Strong,
+	})
 	c.iter.Server, c.iter.Method = cmp.Or(c.server, ServerObject), c.r.Method
 	c.nodes = nil
 	for i, d := range c.iter.primaries {
@@ -164,6 +166,8 @@ func (c *conditional) collectVotes(op caspaxos.Op, to []int, fill func(*caspaxos
 			fill(requests[n])
 		}
 	}
+	// The majority that has responded may be no quorum of voters. The next round then waits for all.
+	p.sparesSlow = func() bool { return !c.includeLimited && !c.retried }
 	p.request = func(ctx context.Context, n *Node) *voteReply { return new(c.requestVote(ctx, n, requests[n], now)) }
 	p.evaluate = func(replies []*voteReply) progress {
 		for _, r := range replies {
@@ -200,6 +204,7 @@ func (c *conditional) requestVote(ctx context.Context, n *Node, req *caspaxos.Re
 		return voteReply{id: n.ID}
 	}
 	c.f.recordResponse(n, caspaxos.MethodVote, c.r.Entity, c.r.TxnID, sw, resp)
+	c.f.paces.record(n, voteRequest, resp.Status, sw)
 	r := voteReply{id: n.ID}
 	switch resp.Status {
 	case http.StatusOK:

@@ -255,7 +255,7 @@ func (c *conditional) finishPut(votes *caspaxos.Votes, voters caspaxos.Config, a
 }
 
 func (c *conditional) delete(votes *caspaxos.Votes, voters caspaxos.Config, at swift.Timestamp, proposer string) tally {
-	p := phase[Result]{first: len(c.nodes), method: c.r.Method, writes: true, all: true}
+	p := phase[Result]{first: len(c.nodes), method: c.r.Method, writes: true, all: true, sparesSlow: always}
 	headers := map[*Node]http.Header{}
 	for i, n := range c.nodes {
 		if _, ok := votes.Responses[n.ID]; !ok {
@@ -296,5 +296,6 @@ func (c *conditional) sendDelete(ctx context.Context, n *Node, h http.Header) *R
 		return nil
 	}
 	c.f.recordResponse(n, caspaxos.MethodAccept, c.r.Entity, c.r.TxnID, sw, resp)
+	c.f.paces.recordWrite(n, h, resp.Status, sw)
 	return &Result{Status: resp.Status, Header: resp.Header, Body: body, Node: n}
 }

@@ -3,8 +3,10 @@ package fanout
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"apus/impl/client/backend"
+	"apus/impl/lib/quorum"
 	"apus/impl/ring"
 	"apus/impl/swift"
 )
@@ -35,6 +37,9 @@ func (f *Fanout) ToDevices(ctx context.Context, r DevicesRequest) []Result {
 	gather(ctx, f, phase[Result]{
 		nodes: nodes, first: len(nodes), method: r.Method, writes: !isRead(r.Method),
 		request: func(ctx context.Context, node *Node) *Result { return new(f.requestDevice(ctx, &r, node)) },
+		sparesSlow: func() bool {
+			return quorum.Exists(Votes(slices.DeleteFunc(slices.Clone(results), func(a Result) bool { return a.Status/100 != 2 })))
+		},
 		evaluate: func(arrived []*Result) progress {
 			for i, a := range arrived {
 				if a != nil {
@@ -65,5 +70,8 @@ func (f *Fanout) requestDevice(ctx context.Context, r *DevicesRequest, node *Nod
 		return Result{Node: node}
 	}
 	f.recordResponse(node, r.Method, r.Entity, r.TxnID, sw, resp)
+	if !isRead(r.Method) {
+		f.paces.recordWrite(node, r.Headers[node.Index], resp.Status, sw)
+	}
 	return Result{Status: resp.Status, Header: resp.Header, Body: body, Node: node}
 }

@@ -96,7 +96,7 @@ func (e *each) start(header int, request func() *Result) {
 }
 
 func (e *each) await(ctx context.Context) {
-	wait := patience{f: e.f}
+	wait := e.f.newPatience()
 	defer wait.stop()
 	for enough := false; e.pending > 0 || !enough && e.recall(); {
 		select {
@@ -112,6 +112,8 @@ func (e *each) await(ctx context.Context) {
 				return
 			}
 			e.recall()
+		case <-wait.graceExpired(enough && e.onlySlowLeft()):
+			return
 		case <-ctx.Done():
 			return
 		}
@@ -174,6 +176,7 @@ func (f *Fanout) tryNode(r *EachRequest, node *Node, h http.Header) *Result {
 		return nil
 	}
 	f.recordTiming(node, sw)
+	f.paces.recordWrite(node, h, resp.Status, sw)
 	if r.stored != nil && resp.Header.Get(swift.BackendStored) != "" {
 		r.stored.Store(true)
 	}

@@ -19,6 +19,17 @@
 // and counts against its node only if it exceeds the node timeout. The exception is a daemon's
 // read that finds nothing; see [NodeOptions.AwaitSlow].
 //
+// # Slow devices
+//
+// A device that responds within the timeouts is never error-limited, but would still delay every request that
+// it takes part in. So the proxy compares its response times with those of the partition's other primaries, for
+// each kind of request (pace.go). If all are slow, none is.
+//
+// A read asks a slow primary last. A few reads per second are repeated on it in the background, which shows when
+// it has recovered. A write is still sent to it. In a strong policy, however, a phase that has enough responses waits
+// for it only as long again as the others have taken (slow.go), and an upload gives it up once its queue is
+// full. In other policies it gets the whole PostQuorumTimeout, because the client's next read may ask that replica alone.
+//
 // # Ownership
 //
 // A fan-out finishes everything it started before it returns, with two exceptions. A returned
@@ -84,7 +95,7 @@ type Config struct {
 	RequestNodes func(primaries int) int
 	// Machine, if not nil, tells which nodes are nearest.
 	Machine host.AddressLister
-	// Log receives the panics of requests to nodes.
+	// Log receives the panics of requests to nodes, and warnings about slow devices.
 	Log *slog.Logger
 }
 
@@ -119,6 +130,7 @@ type Fanout struct {
 	cfg         Config
 	client      *backend.Client
 	limiter     *limiter
+	paces       *paces
 	timings     timings
 	loads       loads
 	locator     locator
@@ -137,7 +149,7 @@ type Fanout struct {
 func New(client *backend.Client, cfg Config, ev *event.Sink) *Fanout {
 	cfg = cfg.withDefaults()
 	f := &Fanout{
-		cfg: cfg, client: client, events: ev,
+		cfg: cfg, client: client, events: ev, paces: newPaces(cfg.Log),
 		limiter: newLimiter(cfg.SuppressionLimit, cfg.SuppressionInterval, ev),
 		chunks:  backend.NewChunks(cfg.ClientChunkSize),
 	}

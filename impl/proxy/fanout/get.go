@@ -126,6 +126,7 @@ func (f *Fanout) RequestNode(ctx context.Context, r *GetRequest, node *Node, h h
 	if r.Server == ServerObject && !r.Newest {
 		timeout = f.cfg.RecoverableNodeTimeout
 	}
+	f.startTrials(r, h)
 	sw := f.startRequest(node, r.Method)
 	resp, err := f.client.Do(ctx, &backend.Request{
 		Method: r.Method, Addr: node.addr, Path: r.Nodes.path(node, r.Entity),
@@ -136,6 +137,12 @@ func (f *Fanout) RequestNode(ctx context.Context, r *GetRequest, node *Node, h h
 		return nil
 	}
 	f.recordTiming(node, sw)
+	switch r.Method {
+	case http.MethodGet:
+		f.paces.record(node, getRequest, resp.Status, sw)
+	case http.MethodHead:
+		f.paces.record(node, headRequest, resp.Status, sw)
+	}
 	f.recordResponse(node, r.Method, r.Entity, r.TxnID, sw, resp)
 	return resp
 }

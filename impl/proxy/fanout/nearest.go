@@ -90,7 +90,10 @@ func (n *Nodes) pair(headers []http.Header) []http.Header {
 	return headers
 }
 
-func (n *Nodes) pairs() bool { return n.Server == ServerObject && n.Preferences().Sorting == Nearest }
+// pairs is also true in a strong policy, where a slow disk would otherwise hold up two of a write's three nodes.
+func (n *Nodes) pairs() bool {
+	return n.Server == ServerObject && (n.Preferences().Sorting == Nearest || n.opts.Strong)
+}
 
 // updatesOn reports whether the first container server that a header names has an IP address.
 func updatesOn(h http.Header, ip string) bool {

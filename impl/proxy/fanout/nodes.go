@@ -55,6 +55,8 @@ type NodeOptions struct {
 	Voters []int
 	// AwaitSlow makes a read that finds nothing wait until every node has responded or timed out.
 	AwaitSlow bool
+	// Strong says that no read relies on a single replica, so that a quorum need not wait for a slow device.
+	Strong bool
 	// Log, if not nil, receives a warning for each handoff beyond the number that a request
 	// normally may try.
 	Log *slog.Logger
@@ -88,6 +90,7 @@ type Nodes struct {
 		handoffs     []*Node
 		fetched      map[int]bool // devices that have been in first or handoffs
 		avoided      []*Node      // put off so far, in their order
+		trials       []trial      // that have yet to start
 		left         int
 		free         int     // error-limited nodes that may yet be returned without charge
 		calls        int     // of Next
@@ -269,6 +272,9 @@ func (n *Nodes) next() (node *Node, avoided, handoffs int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.chargePendingLocked()
+	if n.mu.calls == 0 && isRead(n.Method) && n.opts.Purpose == Reading {
+		n.putSlowLastLocked()
+	}
 	n.mu.calls++
 	replaces := n.mu.calls > n.replicas // a write has been to all its nodes, and one has failed or is slow
 	node, avoided = n.chooseLocked(isRead(n.Method) || replaces || n.mu.primaries < n.quorum)

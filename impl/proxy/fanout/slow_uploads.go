@@ -10,16 +10,17 @@ import (
 )
 
 // Giving up an upload costs a copy until replication restores it. A PUT therefore gives up a slow node only
-// if another one takes its place, or if its server is hung.
+// if another one takes its place, if its server is hung, or if a strong policy can do without a device that is known to be slow.
 
 // AwaitContinue waits until every node has either requested the body or responded, or the others
 // have been enough for PostQuorumTimeout. replace, if not nil, is called with the header of each
 // node that fails or is slow. A slow node that none has replaced stays live, and may catch up.
 func (u *Uploads) AwaitContinue(replace func(http.Header)) error {
-	wait := patience{f: u.f}
+	wait := u.f.newPatience()
 	defer wait.stop()
 	for {
 		u.reap(replace)
+		u.recordContinues((*Upload).Continued)
 		settled := u.all((*Upload).Continued)
 		leaders := u.leaders()
 		ready := continued(leaders)
@@ -40,9 +41,23 @@ func (u *Uploads) AwaitContinue(replace func(http.Header)) error {
 		case <-u.events:
 		case <-expired:
 			wait.stop()
+			u.recordContinues(func(*Upload) bool { return true }) // the others take at least as long
 			u.hedge(replace, state)
+		case <-wait.graceExpired(state == doubtful && u.onlySlowToContinue()):
+			wait.graceExpired(false)
+			u.hedge(nil, state) // they stay in the upload
 		case <-u.ctx.Done():
 			return clientGoneError(u.ctx)
+		}
+	}
+}
+
+// recordContinues records, once for each of the selected uploads, how long its node has taken to request the body.
+func (u *Uploads) recordContinues(selected func(*Upload) bool) {
+	for _, l := range u.live {
+		if !l.timed && selected(l) {
+			l.timed = true
+			u.f.paces.record(l.Node, continueRequest, http.StatusContinue, l.sw)
 		}
 	}
 }
@@ -165,6 +180,39 @@ func (u *Uploads) send(l *Upload, c *backend.Chunk, sw host.Stopwatch) error {
 			u.hung = append(u.hung, l.Node.addr)
 		}
 	}
+}
+
+// sparesSlow reports whether an upload is to a slow device without which the PUT has a quorum. One that
+// has voted in the first phase may be needed for that.
+func (u *Uploads) sparesSlow(l *Upload) bool {
+	if !u.nodes.outvotesSlow() || slices.Contains(u.nodes.opts.Voters, l.Node.ID) {
+		return false
+	}
+	return u.canSpare(l) && u.nodes.lags(l.Node.Device)
+}
+
+// maxSlowSend is how long an upload waits for room in the queue of a slow device that has requested the body.
+const maxSlowSend = 50 * time.Millisecond
+
+// sendOrLeave gives up the upload to a slow device unless its queue soon has room. That is no error of the node.
+func (u *Uploads) sendOrLeave(l *Upload, c *backend.Chunk) {
+	wait := minGrace
+	if l.Continued() {
+		wait = maxSlowSend
+	}
+	deadline := make(chan struct{})
+	timer := time.AfterFunc(wait, func() { close(deadline) })
+	defer timer.Stop()
+	err := l.Send(c, deadline)
+	if err == nil {
+		return
+	}
+	u.live = slices.DeleteFunc(u.live, func(o *Upload) bool { return o == l })
+	if l.Done() {
+		u.drop(l, err)
+		return
+	}
+	l.Abort()
 }
 
 func (u *Uploads) canSpare(l *Upload) bool {

@@ -270,7 +270,7 @@ func (s *strongRead) poll(source *Node, enough func([]reply) bool) []reply {
 	var replies []reply
 	r := s.r // stragglers may read it
 	gather(s.ctx, s.f, phase[web.Response]{
-		nodes: s.nodes, first: first, method: s.r.Method,
+		nodes: s.nodes, first: first, method: s.r.Method, sparesSlow: always,
 		request: func(ctx context.Context, node *Node) *web.Response { return s.request(ctx, r, node, node == source) },
 		evaluate: func(all []*web.Response) progress {
 			switch replies = arrived(all); {

@@ -21,8 +21,10 @@ type Upload struct {
 	Node   *Node
 	header http.Header
 	sw     host.Stopwatch
-	copy   int  // an upload shares this number with those that hedge or replace it
-	hedged bool // it has been slow to request the body
+	copy   int             // an upload shares this number with those that hedge or replace it
+	hedged bool            // it has been slow to request the body
+	timed  bool            // the time that it has taken for that is recorded
+	sent   *host.Stopwatch // since the PUT began to wait for its final response, or nil
 }
 
 // late reports whether the PUT has gone on without the node, which has yet to request the body.
@@ -151,8 +153,13 @@ func (u *Uploads) begin(node *Node, req backend.Request) *Upload {
 // with the header of each node that fails to respond, and to recall a primary if the others are slow. An error
 // means that the client has disconnected.
 func (u *Uploads) Await(replace func(http.Header), done, enough func() bool) error {
-	wait := patience{f: u.f}
+	wait := u.f.newPatience()
 	defer wait.stop()
+	if enough != nil {
+		for _, l := range u.live {
+			l.sent = &wait.begun
+		}
+	}
 	for u.reap(replace); !done(); u.reap(replace) {
 		state := sufficientIf(enough != nil && enough())
 		if state == sufficient && u.all((*Upload).late) {
@@ -169,6 +176,8 @@ func (u *Uploads) Await(replace func(http.Header), done, enough func() bool) err
 					replace(l.header)
 				}
 			}
+		case <-wait.graceExpired(state == sufficient && u.onlySlowLeft()):
+			return nil
 		case <-u.ctx.Done():
 			return clientGoneError(u.ctx)
 		}
@@ -259,6 +268,9 @@ func (u *Uploads) collect(l *Upload) (ok bool) {
 // error-limit the node. Otherwise one client could block all uploads to a node by declaring
 // more than its free space.
 func (u *Uploads) recordResponse(l *Upload, resp *web.Response) bool {
+	if l.sent != nil {
+		u.f.paces.recordWrite(l.Node, l.header, resp.Status, *l.sent)
+	}
 	if resp.Status == http.StatusInsufficientStorage && u.length >= largeUpload {
 		u.f.emitResponse(l.Node, http.MethodPut, u.entity, u.txn, l.sw, resp)
 		l.Node.noteOutcome(http.MethodPut, resp)
@@ -279,7 +291,9 @@ func (u *Uploads) Feed(piece func(*Upload) *backend.Chunk) {
 	}
 	sw := host.StartStopwatch()
 	for _, l := range behind {
-		if err := u.send(l, piece(l), sw); err != nil {
+		if u.sparesSlow(l) {
+			u.sendOrLeave(l, piece(l))
+		} else if err := u.send(l, piece(l), sw); err != nil {
 			u.live = slices.DeleteFunc(u.live, func(o *Upload) bool { return o == l })
 			u.drop(l, err)
 		}

@@ -37,6 +37,22 @@ type patience struct {
 	f      *Fanout
 	timer  *time.Timer // nil until it is needed
 	enough bool
+	begun  host.Stopwatch
+	grace  <-chan time.Time // nil until only slow devices are left
+}
+
+func (f *Fanout) newPatience() patience { return patience{f: f, begun: host.StartStopwatch()} }
+
+// graceExpired returns a channel that ends the phase if it has enough responses and lacks only those of slow devices, and
+// otherwise nil. They get as long again as the others have taken, so that one which has recovered is not left out.
+func (p *patience) graceExpired(onlySlowLeft bool) <-chan time.Time {
+	switch {
+	case !onlySlowLeft:
+		p.grace = nil
+	case p.grace == nil:
+		p.grace = time.After(max(p.begun.Elapsed(), minGrace))
+	}
+	return p.grace
 }
 
 // expired returns the timer's channel. The timer starts with the first call, and again when the
@@ -175,7 +191,11 @@ type phase[T any] struct {
 	// request returns nil if the node does not respond. It may still run after gather has returned.
 	request  func(context.Context, *Node) *T
 	evaluate func([]*T) progress
+	// sparesSlow, if not nil, reports whether sufficient results are as good as any that slow devices could add.
+	sparesSlow func() bool
 }
+
+func (p *phase[T]) maySpareSlow() bool { return p.sparesSlow != nil && p.sparesSlow() }
 
 // gather asks the first nodes, and the rest as soon as one of those fails or is slow, or their
 // results do not finish the phase. It asks avoided nodes only if it needs them. Results are in
@@ -183,7 +203,7 @@ type phase[T any] struct {
 func gather[T any](ctx context.Context, f *Fanout, p phase[T]) []*T {
 	assert.That(distinct(p.nodes, func(n *Node) *Node { return n }), "a phase asks each device once")
 	results, asked := make([]*T, len(p.nodes)), make([]bool, len(p.nodes))
-	s, wait := newAttempts[T](ctx, f, p.method), patience{f: f}
+	s, wait := newAttempts[T](ctx, f, p.method), f.newPatience()
 	defer s.end(p.writes)
 	defer wait.stop()
 	avoided := func(node *Node) bool { return !p.all && f.limiter.avoids(node, p.method) }
@@ -217,6 +237,8 @@ func gather[T any](ctx context.Context, f *Fanout, p phase[T]) []*T {
 				return results
 			}
 			ask(len(p.nodes), true)
+		case <-wait.graceExpired(state == sufficient && p.maySpareSlow() && s.onlySlowLeft()):
+			return results
 		}
 	}
 	gaveUp := state == insufficient && ctx.Err() == nil
