@@ -16,7 +16,7 @@ func Table() []Mutant {
 		encryptionBugs(),
 		multipartBugs(),
 		objectLockBugs(),
-		availabilityBugs(), toolBugs(),
+		availabilityBugs(), toolBugs(), sickDiskBugs(),
 		leakBugs(), filterBugs(), quorumBugs(), durabilityBugs(), bodyBugs(), lostWriteBugs(), lifetimeBugs(), storageBugs(), clusterBugs(), repairBugs(), repairCostBugs(),
 		containerSyncBugs(), daemonPassBugs(), votingBugs(), invariantBugs(), healthBugs(), s3Bugs(), s3LifecycleBugs(), s3ConcurrencyBugs(), ecBugs(), blindBugs(), singleCopyBugs(), shardingBugs(),
 		s3VersioningBugs(), degradedClusterBugs(), partitionPowerBugs(), sharderBugs(), generalBugs(), strongBugs(), blockChecksumBugs(), managedBugs(), iamBugs(), eventBugs(), replicationBugs(), importBugs(), accessBugs(), omittedChecks(),

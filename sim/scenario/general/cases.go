@@ -21,6 +21,7 @@ const (
 	pairwiseCases = "pairwise" // one client combines many features; see combinations.go
 	requestCases  = "requests" // sub-requests fail
 	nodeCases     = "nodes"    // nodes and daemons fail
+	diskCases     = "disks"    // a disk is slow, or fails its reads; see sick_disks.go
 	operatorCases = "operator" // the operator changes rings or disks too quickly
 	toolCases     = "tools"    // clients act on what they read, while all machines crash or all disks fill up; see tool_cases.go
 	iamCases      = "iam"      // a managed cluster runs only the workload of package iam
@@ -73,7 +74,7 @@ func (r *run) readCaseOptions() (err error) {
 	} else if len(w.Options[ModeOption]+w.Options[ConsistencyOption]) == 0 && w.Stratified("operator's cases", 10) == 0 {
 		kind = operatorCases
 	}
-	err = r.choice(CasesOption, &kind, raceCases, pairwiseCases, requestCases, nodeCases, operatorCases, toolCases, iamCases)
+	err = r.choice(CasesOption, &kind, raceCases, pairwiseCases, requestCases, nodeCases, diskCases, operatorCases, toolCases, iamCases)
 	if s.operator = kind == operatorCases; s.operator {
 		r.consistency = strong
 	}
@@ -103,7 +104,12 @@ func (r *run) readCaseOptions() (err error) {
 // batches returns the cases of a run, all of one kind unless that is empty.
 func batches(w *engine.World, kind, mode string) [][]string {
 	faults := slices.Repeat([]string{requestCases, nodeCases, requestCases, nodeCases, requestCases}, 2)
+	if w.Options[FeaturesOption] == "" && w.Stratified("sick disk", 2) == 0 {
+		faults[len(faults)-1] = diskCases
+	}
 	switch {
+	case kind == diskCases:
+		return [][]string{{kind, kind, kind}}
 	case kind == operatorCases:
 		return slices.Repeat([][]string{{kind}}, 3)
 	case kind != "":
@@ -181,8 +187,11 @@ func (r *run) runCase(ctx context.Context, n int, kind string) error {
 	name := caseStream(n) + r.variations[caseStream(n)]
 	r.world.Reseed(name)
 	defer r.world.Perturb(name)()
-	if kind == toolCases {
+	switch kind {
+	case toolCases:
 		return r.runToolCase(ctx, n, name)
+	case diskCases:
+		return r.runDiskCase(ctx, n, name)
 	}
 	c := r.drawCase(ctx, n, name, kind)
 	r.count(engine.Workload{Cases: 1})

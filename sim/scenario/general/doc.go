@@ -24,7 +24,7 @@
 //   - consistency: eventual, strong, skewed (strong, with a fast clock), or mixed.
 //   - policy, code: policy=coded erasure-codes every bucket, with the code 2+2, 3+2, 2+4 or 2x2+2.
 //   - length: small (cases), full (a long run), or short (its last phase, with one bucket).
-//   - cases, in small cases: races, pairwise, requests, nodes, operator, tools, or iam (only that workload, on a managed cluster).
+//   - cases, in small cases: races, pairwise, requests, nodes, disks, operator, tools, or iam (only that workload, on a managed cluster).
 //   - deployment, in small cases: manual (a cluster with drawn options), single-node or managed.
 //   - change, in a managed cluster: the operator's first, which is join, add-disk, set-weight, drain, remove,
 //     replace, lock-out, neglect and broken-disk (left to self-repair), maintenance, grow (from one disk),
@@ -88,6 +88,10 @@
 //     Both checks exempt the deletion of buckets, buckets with large objects or
 //     symlinks, and in eventual policies conditional writes, whose first in a partition needs every primary,
 //     all writes but those of plain objects once a second node has failed, and with s3_acl reads of a key whose ACL has changed.
+//   - disks/awaited: Reads, or writes in a strong policy, keep waiting for one slow disk.
+//   - disks/quarantined, disks/unreported: A disk that fails all reads of data has quarantined an object, or apus health
+//     does not report it as out of service.
+//   - disks/shunned: A disk that was slow or unreadable is not used again after it has recovered.
 //   - model/garbage: Parts remain that belong to no open upload and no version.
 //   - tools/noncurrent: A listing calls a version or a delete marker noncurrent that no write can have replaced.
 //   - tools/lost: A key at rest does not show its last write. Deleting noncurrent versions or the bucket is no excuse.

@@ -218,6 +218,7 @@ func (e *exchange) checkReplicas(alone bool) {
 	}
 	// A slow replica can store the copy in the archive, which has another storage policy, after the object.
 	puts = slices.DeleteFunc(slices.Clone(puts), func(w replicaWrite) bool { return strings.HasSuffix(w.object.Container, "-archive") })
+	puts = inOrderOfFirstCopies(puts)
 	copies, quorum := map[swift.Path]int{}, swift.WriteQuorum(replicas)
 	if e.bucket.generator.cfg.Coded {
 		quorum = (r.code.Data + 1) * r.code.Duplication
@@ -238,6 +239,14 @@ func (e *exchange) checkReplicas(alone bool) {
 	if len(puts) > 0 {
 		e.checkRowSenders(rec, puts[len(puts)-1], changes, quorum)
 	}
+}
+
+// inOrderOfFirstCopies moves each write next to the first copy of it. A slow disk can store a version after the others have stored its link.
+func inOrderOfFirstCopies(puts []replicaWrite) []replicaWrite {
+	first := func(w replicaWrite) int {
+		return slices.IndexFunc(puts, func(o replicaWrite) bool { return o.object == w.object && o.at == w.at })
+	}
+	return slices.SortedStableFunc(slices.Values(puts), func(a, b replicaWrite) int { return first(a) - first(b) })
 }
 
 // checkRowSenders reports an upload of which some quorum of object servers would send too few container updates.
