@@ -176,17 +176,17 @@ type cleanLabel struct {
 	version host.Version
 }
 
-// examine is like Device.Examine, but costs two stats while a clean label stays unchanged. It removes an outdated mark.
+// examine is like Device.Examine, but costs one stat while a clean label stays unchanged. It removes an outdated mark.
 func examine(d Device, last *verdict) (State, *cleanLabel, error) {
+	version := host.VersionOf(d.FS, d.file())
+	if last != nil && last.clean != nil && last.clean.version == version {
+		return State{Label: last.clean.Label}, last.clean, nil
+	}
 	if d.IsMarked() {
 		if refusal := d.recheckReads(); refusal != nil {
 			return d.unreadableState(refusal), nil, nil
 		}
-		_ = d.unmark() // the next verdict tries again
-	}
-	version := host.VersionOf(d.FS, d.file())
-	if last != nil && last.clean != nil && last.clean.version == version {
-		return State{Label: last.clean.Label}, last.clean, nil
+		_ = d.unmark() // a mark that stays only costs another sample
 	}
 	s, err := d.examineLabel()
 	if err != nil || s.sampled || s.Refusal != nil || version == (host.Version{}) {

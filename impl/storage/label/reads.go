@@ -135,7 +135,23 @@ func (d Device) mark() error {
 	if err != nil {
 		return err
 	}
-	return f.Close()
+	return errors.Join(f.Close(), d.touchLabel())
+}
+
+// touchLabel changes the version of the label's file but not its text. A Guard looks for the mark only then.
+func (d Device) touchLabel() error {
+	f, err := d.FS.OpenFile(d.file(), host.ReadWrite, 0)
+	if errors.Is(err, fs.ErrNotExist) { // without a label, it always looks
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	info, err := f.Stat()
+	if err == nil {
+		err = f.Truncate(info.Size())
+	}
+	return errors.Join(err, f.Close())
 }
 
 func (d Device) unmark() error {
@@ -179,8 +195,11 @@ func (d Device) refuseUnreadable(r reads) *devices.Refusal {
 // failed disk which no request touches. The error is that of listing the partitions.
 func (d Device) ProbeReads(now time.Time) error {
 	partitions, err := d.partitions()
-	if err != nil || d.IsMarked() {
+	if err != nil {
 		return err
+	}
+	if d.IsMarked() {
+		return nil
 	}
 	var r reads
 	for _, partition := range partitions[:min(len(partitions), probedPartitions)] {
