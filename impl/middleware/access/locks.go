@@ -24,7 +24,7 @@ func (l *lookUp) Locked(on effect.Target) (bool, error) {
 		account = info.ConfirmedAccount
 	}
 	if have := account(l.ctx, l.Next, l.req, on.Account); have.Sysmeta[LocksKey] == "" && have.Status < http.StatusInternalServerError {
-		return l.showsLock(on), nil
+		return l.showsLock(on)
 	} else if on.Bucket == "" {
 		return l.anyLocked(on.Account)
 	}
@@ -33,8 +33,15 @@ func (l *lookUp) Locked(on effect.Target) (bool, error) {
 
 // showsLock reports whether the info of a bucket, which the request needs anyway, shows Object Lock. The account's
 // info can be a minute older, and lack the mark of its first such bucket.
-func (l *lookUp) showsLock(on effect.Target) bool {
-	return on.Bucket != "" && info.Container(l.ctx, l.Next, l.req, on.Account, on.Bucket).Sysmeta[objectlock.BucketKey] != ""
+func (l *lookUp) showsLock(on effect.Target) (bool, error) {
+	if on.Bucket == "" {
+		return false, nil
+	}
+	have := info.Container(l.ctx, l.Next, l.req, on.Account, on.Bucket)
+	if have.Status >= http.StatusInternalServerError {
+		return false, errUnavailable
+	}
+	return have.Sysmeta[objectlock.BucketKey] != "", nil
 }
 
 // hasLock reports whether a container is a bucket with Object Lock, or holds its versions or parts.

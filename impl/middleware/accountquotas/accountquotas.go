@@ -46,9 +46,21 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	case path.IsAccount():
 		return f.serveAccount(ctx, req)
 	case path.IsObject() && req.Method == http.MethodPut && !req.Reseller:
+		if !f.findsQuotas(ctx, req, path) {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
 		return f.serveObjectPut(ctx, req, path)
 	}
 	return f.next.Serve(ctx, req)
+}
+
+// findsQuotas reports whether the lookups succeed that an upload's quotas depend on. The request keeps their results.
+func (f *filter) findsQuotas(ctx context.Context, req *web.Request, path swift.Path) bool {
+	a := info.Account(ctx, f.next, req, path.Account)
+	if a.Status >= http.StatusInternalServerError {
+		return info.IsInternal(req) // such an account has no quotas
+	}
+	return !hasPolicyQuota(a.Sysmeta) || info.Container(ctx, f.next, req, path.Account, path.Container).Status < http.StatusInternalServerError
 }
 
 // quotaHeader holds the public name of a quota, such as "Account-Quota-Bytes", and the sysmeta

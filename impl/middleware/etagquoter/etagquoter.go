@@ -43,14 +43,22 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		return f.translate(ctx, req, "Account")
 	case path.IsContainer():
 		return f.translate(ctx, req, "Container")
-	case f.shouldQuote(ctx, req, path):
-		resp := f.next.Serve(ctx, req)
-		if v, ok := resp.Header["Etag"]; ok && len(v) > 0 {
-			resp.Header.Set("Etag", quote(v[0]))
-		}
-		return resp
+	default:
+		return f.serveObject(ctx, req, path)
 	}
 	return f.next.Serve(ctx, req)
+}
+
+func (f *filter) serveObject(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
+	quotes, known := f.shouldQuote(ctx, req, path)
+	if !known && !info.IsInternal(req) {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	resp := f.next.Serve(ctx, req)
+	if v := resp.Header["Etag"]; quotes && len(v) > 0 {
+		resp.Header.Set("Etag", quote(v[0]))
+	}
+	return resp
 }
 
 func quote(etag string) string {
@@ -60,23 +68,23 @@ func quote(etag string) string {
 	return `"` + etag + `"`
 }
 
-// shouldQuote reports whether quoting is enabled for an object.
-func (f *filter) shouldQuote(ctx context.Context, req *web.Request, path swift.Path) bool {
+// shouldQuote reports whether quoting is enabled for an object. known is false if a lookup has failed.
+func (f *filter) shouldQuote(ctx context.Context, req *web.Request, path swift.Path) (quotes, known bool) {
 	c := info.Container(ctx, f.next, req, path.Account, path.Container)
 	if !c.OK() {
-		return false
+		return false, c.Status < http.StatusInternalServerError
 	}
 	if v, ok := c.Sysmeta[flag]; ok {
-		return config.Truth(v)
+		return config.Truth(v), true
 	}
 	a := info.Account(ctx, f.next, req, path.Account)
 	if !a.OK() {
-		return false
+		return false, a.Status < http.StatusInternalServerError
 	}
 	if v, ok := a.Sysmeta[flag]; ok {
-		return config.Truth(v)
+		return config.Truth(v), true
 	}
-	return f.enabledByDefault
+	return f.enabledByDefault, true
 }
 
 func (f *filter) translate(ctx context.Context, req *web.Request, kind string) *web.Response {

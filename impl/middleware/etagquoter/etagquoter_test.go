@@ -58,12 +58,10 @@ func TestObjects(t *testing.T) {
 
 func TestMissing(t *testing.T) {
 	filtertest.TrackBodies(t)
-	for _, status := range []int{404, 503} {
-		f, _ := filtertest.Filter(t, etagquoter.New, nil, "enable_by_default = yes", nil)
-		next := filtertest.NewNext(filtertest.Respond(204, ""), filtertest.Respond(status, ""), filtertest.Respond(404, "", "Etag", bare))
-		if got := filtertest.Do(f(next), filtertest.Request("GET", "/v1/a/c/o")); got.Status != 404 || got.Header.Get("Etag") != bare {
-			t.Errorf("%d: %+v", status, got)
-		}
+	f, _ := filtertest.Filter(t, etagquoter.New, nil, "enable_by_default = yes", nil)
+	next := filtertest.NewNext(filtertest.Respond(204, ""), filtertest.Respond(404, ""), filtertest.Respond(404, "", "Etag", bare))
+	if got := filtertest.Do(f(next), filtertest.Request("GET", "/v1/a/c/o")); got.Status != 404 || got.Header.Get("Etag") != bare {
+		t.Errorf("%+v", got)
 	}
 }
 

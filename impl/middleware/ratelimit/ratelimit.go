@@ -106,15 +106,22 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		}
 		return f.next.Serve(ctx, req)
 	}
-	flag := info.Account(ctx, f.next, req, path.Account).Sysmeta[accountFlag]
+	account := info.Account(ctx, f.next, req, path.Account)
+	flag := account.Sysmeta[accountFlag]
 	switch {
 	case flag == "WHITELIST" || slices.Contains(f.whitelist, path.Account):
 	case flag == "BLACKLIST" || slices.Contains(f.blacklist, path.Account):
 		req.Meta.Log.Error("Returning 497 because of blacklisting", "account", path.Account)
 		_ = host.Sleep(ctx, blacklistSleep) // a client that disconnects needs no response
 		return web.HTML(statusBlacklisted, "Your account has been blacklisted")
+	case account.Status >= http.StatusInternalServerError: // it may be blacklisted
+		return web.NewResponse(http.StatusServiceUnavailable)
 	default:
-		for _, l := range f.limits(ctx, req, path, flag) {
+		limits, known := f.limits(ctx, req, path, flag)
+		if !known {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		for _, l := range limits {
 			if errResp := f.wait(ctx, req, l); errResp != nil {
 				return errResp
 			}
@@ -129,15 +136,19 @@ type limit struct {
 	rate float64 // per second
 }
 
-// limits returns the limits that apply to a request, in order.
-func (f *filter) limits(ctx context.Context, req *web.Request, path swift.Path, flag string) []limit {
-	var out []limit
+// limits returns the limits that apply to a request, in order. known is false if they depend on a lookup that has failed.
+func (f *filter) limits(ctx context.Context, req *web.Request, path swift.Path, flag string) (out []limit, known bool) {
+	known = true
 	add := func(key string, rate float64) {
 		if rate > 0 {
 			out = append(out, limit{key, rate})
 		}
 	}
-	size := func() int64 { return info.Container(ctx, f.next, req, path.Account, path.Container).ObjectCount }
+	size := func() int64 {
+		c := info.Container(ctx, f.next, req, path.Account, path.Container)
+		known = c.Status < http.StatusInternalServerError
+		return c.ObjectCount
+	}
 	writes := isWrite(req.Method)
 	switch {
 	case path.IsContainer() && (req.Method == http.MethodPut || req.Method == http.MethodDelete):
@@ -150,7 +161,7 @@ func (f *filter) limits(ctx context.Context, req *web.Request, path swift.Path, 
 	if rate, err := strconv.ParseFloat(strings.TrimSpace(flag), 64); err == nil && writes && !math.IsInf(rate, 0) {
 		add("ratelimit/global-write/"+path.Account, rate)
 	}
-	return out
+	return out, known
 }
 
 func isWrite(method string) bool {

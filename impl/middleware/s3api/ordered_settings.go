@@ -86,7 +86,11 @@ func (h *handlers) run(op operation) (*web.Response, error) {
 func (f *filter) writeNativeSettings(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	for attempt := 1; ; attempt++ {
 		if f.policies.HasStrong() && changesInterdependent(req.Header) {
-			if basis := basisOf(req, info.RefreshContainer(ctx, f.next, req, path.Account, path.Container)); basis != nil {
+			bucket := info.RefreshContainer(ctx, f.next, req, path.Account, path.Container)
+			if bucket.Status >= http.StatusInternalServerError { // the change would not be ordered with the others
+				return web.NewResponse(http.StatusServiceUnavailable)
+			}
+			if basis := basisOf(req, bucket); basis != nil {
 				req.Header[versioning.SettingsHeader] = basis
 			}
 		}

@@ -66,6 +66,8 @@ func (v *siteRequest) serveContainer(ctx context.Context) *web.Response {
 		return v.errorResponse(ctx, denial)
 	}
 	switch {
+	case containerInfo.Status >= http.StatusInternalServerError: // it may have a site
+		return web.NewResponse(http.StatusServiceUnavailable)
 	case !v.site.exists() && webMode(v.req):
 		return web.NewResponse(http.StatusNotFound)
 	case !v.site.exists():
@@ -97,7 +99,11 @@ func (v *siteRequest) authorize(ctx context.Context, acl string) *web.Response {
 // serveObject serves an object, or the index or listing of a directory.
 func (v *siteRequest) serveObject(ctx context.Context) *web.Response {
 	resp := v.fetch(ctx, v.req.Path)
-	v.loadSite(ctx)
+	containerInfo := v.loadSite(ctx)
+	if resp.Status == http.StatusNotFound && containerInfo.Status >= http.StatusInternalServerError { // the path may have an index
+		resp.Discard()
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
 	missing := resp.Status == http.StatusNotFound || found(resp) && v.site.isDirMarker(resp)
 	if !missing || !v.site.exists() {
 		return resp

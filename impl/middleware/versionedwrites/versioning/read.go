@@ -9,17 +9,19 @@ import (
 	"apus/impl/web"
 )
 
-// serveUnversioned passes on a request for a container that is not known to be versioned. The container
-// may be unavailable or its replica stale, so a response that comes from a version still gets its id.
+// serveUnversioned passes on a request for a container that is not known to be versioned. The container's
+// replica may be stale, so a response that comes from a version or from its link still gets its id.
 func (f *filter) serveUnversioned(ctx context.Context, req *web.Request, version string, path swift.Path) *web.Response {
 	resp := f.next.Serve(ctx, req)
-	location := resp.Header.Get("Content-Location")
-	if location == "" {
+	location, target := resp.Header.Get("Content-Location"), resp.Header.Get(targetHeader)
+	if location == "" && target == "" {
 		return resp
 	}
 	o := &objectRequest{filter: f, req: req, version: version, path: path}
 	o.hidden, _ = hiddenContainer(path.Container)
-	if _, ok := o.versionAt(location); !ok {
+	_, isVersion := o.versionAt(location)
+	_, isLink := o.versionOfTarget(target)
+	if !isVersion && !isLink {
 		return resp
 	}
 	if resp.Status == http.StatusNotFound && o.s3() { // an older version may take its place; see readCurrent

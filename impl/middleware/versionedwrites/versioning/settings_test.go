@@ -11,25 +11,26 @@ import (
 	"apus/impl/web"
 )
 
-func TestReadWhileContainerIsUnavailable(t *testing.T) {
+func TestReadWhileContainerIsStale(t *testing.T) {
 	w := newFixture(t)
 	id := w.write("PUT", "c/o", "one")
 	w.do(201, "PUT", "other/o", "plain")
 	w.Fail = func(req *web.Request) int {
 		if _, p, _ := req.Swift(); p.IsContainer() {
-			return 503
+			return 204 // without the settings
 		}
 		return 0
 	}
-	for path, want := range map[string]string{"c/o": id, "other/o": ""} {
+	for path, want := range map[string]string{"c/o": id, "c/o?symlink=get": id, "other/o": ""} {
 		h := w.do(200, "GET", path, "").Header
-		if got, location := h.Get("X-Object-Version-Id"), h.Get("Content-Location"); got != want || strings.Contains(location, "%00") {
-			t.Errorf("GET %s: version id %q at %q, want %q", path, got, location, want)
+		names := h.Get("Content-Location") + h.Get("X-Symlink-Target")
+		if got := h.Get("X-Object-Version-Id"); got != want || strings.Contains(names, "%00") {
+			t.Errorf("GET %s: version id %q at %q, want %q", path, got, names, want)
 		}
 	}
 }
 
-func TestWritesFailIfOnlyTheLookupOfTheContainerDoes(t *testing.T) {
+func TestRequestsFailIfOnlyTheLookupOfTheContainerDoes(t *testing.T) {
 	w := newFixture(t)
 	w.write("PUT", "c/o", "one")
 	w.Fail = func(req *web.Request) int {
@@ -37,6 +38,10 @@ func TestWritesFailIfOnlyTheLookupOfTheContainerDoes(t *testing.T) {
 			return 503
 		}
 		return 0
+	}
+	for _, path := range []string{"c/o", "c/o?symlink=get", "c/o?version-id=null"} {
+		w.do(503, "GET", path, "")
+		w.do(503, "HEAD", path, "")
 	}
 	w.do(503, "POST", "c/o", "", "X-Object-Meta-Color", "red")
 	w.do(503, "POST", "other", "", "X-Versions-Enabled", "true")

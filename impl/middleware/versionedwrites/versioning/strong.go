@@ -349,10 +349,8 @@ func (s *strongRequest) restore(ctx context.Context, op decision.Op) (resp *web.
 	out, resp := s.commit(ctx, op, nil)
 	switch {
 	case out.Verdict == decision.NotFound:
-		if resp.Discard(); !info.Container(ctx, s.next, s.req, s.path.Account, s.hidden).OK() {
-			return missingVersionsContainer()
-		}
-		return versionNotFound()
+		resp.Discard()
+		return s.nothingToRestore(ctx)
 	case resp == nil:
 		resp = s.created(out)
 	case out.Verdict != decision.IsMarker:

@@ -105,7 +105,7 @@ func (f fence) guardSettings(ctx context.Context, req *web.Request, bucket swift
 	w, now := f.bucketWriter(req, bucket), info.Latest(ctx, f.next, req, bucket)
 	state := stateOfBucket(now)
 	adoptsVersions := !now.DeleteTimestamp.IsZero() && (state == bucketMissing || req.Header[enabledHeader] != nil)
-	if state == bucketUnknown && req.Method == http.MethodPost { // a PUT outranks an earlier deletion, and may have to create the account
+	if state == bucketUnknown && changesSettings(req) { // any other PUT outranks an earlier deletion, and may have to create the account
 		return web.NewResponse(http.StatusServiceUnavailable)
 	} else if errResp := guardImportedSettings(ctx, req, bucket, now); errResp != nil {
 		return errResp
@@ -122,6 +122,19 @@ func (f fence) guardSettings(ctx context.Context, req *web.Request, bucket swift
 		return w.unavailable(err)
 	}
 	return f.inner.Serve(ctx, req)
+}
+
+// changesSettings reports whether a container PUT or POST is meant to change a container that may exist.
+func changesSettings(req *web.Request) bool {
+	if req.Method == http.MethodPost {
+		return true
+	}
+	for name := range req.Header {
+		if strings.HasPrefix(name, "X-Container-") || strings.HasPrefix(name, "X-Remove-") {
+			return !req.Meta.S3Versioning // the S3 API only creates with a PUT
+		}
+	}
+	return false
 }
 
 // guardObject serves a request for an object.

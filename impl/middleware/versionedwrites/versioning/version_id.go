@@ -197,10 +197,7 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled
 	head := o.head(ctx, at)
 	if head.Status == http.StatusNotFound {
 		head.Discard()
-		if !info.Container(ctx, o.next, o.req, o.path.Account, o.hidden).OK() {
-			return missingVersionsContainer()
-		}
-		return versionNotFound()
+		return o.nothingToRestore(ctx)
 	}
 	if errResp := translateError(head); errResp != nil {
 		return errResp
@@ -346,4 +343,15 @@ func (o *objectRequest) mayHaveLost(v *storedVersion, previous currentState) boo
 	}
 	explained := previous.written.IsZero() || v.header.Get(tentativeHeader) != ""
 	return !explained || o.mover.Clock.Now().Sub(v.id.Time()) < restoredLinkAge
+}
+
+// nothingToRestore returns the response to the restore of a version that was not found.
+func (o *objectRequest) nothingToRestore(ctx context.Context) *web.Response {
+	switch versions := info.Container(ctx, o.next, o.req, o.path.Account, o.hidden); {
+	case versions.Status >= http.StatusInternalServerError:
+		return web.NewResponse(http.StatusServiceUnavailable)
+	case !versions.OK():
+		return missingVersionsContainer()
+	}
+	return versionNotFound()
 }

@@ -128,16 +128,23 @@ func (f *filter) serveObject(ctx context.Context, client *web.Request, version s
 	if key, id, ok := keyOfVersion(path); ok && client.Method == http.MethodPost {
 		return f.postVersion(ctx, client, version, key, id)
 	}
-	bucket, id := f.settings(ctx, client, path), client.Query().Get("version-id")
+	bucket := f.settings(ctx, client, path)
 	writes := client.Method == http.MethodPut || client.Method == http.MethodDelete || client.Method == http.MethodPost || rewrites(client)
-	mayBeArchived := id != "" && (id != nullVersion || client.Meta.S3Versioning) // only S3 has noncurrent null versions
 	switch {
-	case bucket.Status >= 500 && (writes || mayBeArchived): // it is unknown whether the container is versioned
+	case bucket.Status >= 500 && (writes || mayReadVersion(client)): // the proxy app's own lookup could succeed, and it would serve the link
 		return web.NewResponse(http.StatusServiceUnavailable)
 	case writes && bucket.VersionsContainer() == "" && info.Strong(client, bucket) && !strings.Contains(path.Container, reserved):
 		return f.whileUnversioned(ctx, client, path.Parent(), func() *web.Response { return f.serveKey(ctx, client, version, path, bucket) })
 	}
 	return f.serveKey(ctx, client, version, path, bucket)
+}
+
+// mayReadVersion reports whether the response to a read can depend on the versioning of its container.
+func mayReadVersion(req *web.Request) bool {
+	if req.Query().Get("version-id") != "" {
+		return true
+	}
+	return req.Method != http.MethodOptions && req.Header[swift.BackendUnlisted] == nil
 }
 
 // postVersion serves the POST with which a filter changes the metadata of a version.
