@@ -50,21 +50,24 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		}
 	case path.IsObject() && req.Method == http.MethodPut:
 		c := info.Container(ctx, f.next, req, path.Account, path.Container)
-		if c.OK() && exceeded(c, f.versionBytes(ctx, req, path, c)+max(0, req.ContentLength)) {
+		versions := f.versions(ctx, req, path, c)
+		if max(c.Status, versions.Status) >= http.StatusInternalServerError { // the proxy app's own lookup could succeed
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		if c.OK() && exceeded(c, versions.Bytes+max(0, req.ContentLength)) {
 			return reject(ctx, req, c)
 		}
 	}
 	return f.next.Serve(ctx, req)
 }
 
-// versionBytes returns the bytes used by a container's object versions, which are stored in a
-// separate container.
-func (f *filter) versionBytes(ctx context.Context, req *web.Request, path swift.Path, c *info.ContainerInfo) int64 {
+// versions returns the info of the separate container that stores a container's object versions. It is empty unless they count.
+func (f *filter) versions(ctx context.Context, req *web.Request, path swift.Path, c *info.ContainerInfo) *info.ContainerInfo {
 	versions := c.VersionsContainer()
 	if versions == "" || c.Meta["quota-bytes"] == "" {
-		return 0
+		return &info.ContainerInfo{}
 	}
-	return info.Container(ctx, f.next, req, path.Account, versions).Bytes
+	return info.Container(ctx, f.next, req, path.Account, versions)
 }
 
 // exceeded reports whether another object of the given size would exceed a quota.
