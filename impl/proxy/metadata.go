@@ -16,6 +16,7 @@ import (
 	"apus/impl/ring"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 
@@ -224,6 +225,7 @@ func copySysmeta(resp, object http.Header) {
 // merge returns the metadata that a POST gives the object, unless the object's lock forbids it.
 func (p replicas) merge(request http.Header, v *metaupdate.View) (http.Header, error) {
 	now, next := p.c.host.Clock.Now(), metaupdate.Merge(request, v.Metadata)
+	replication.MergeHistories(v.Metadata, next)
 	locks := objectlock.Of(request).Protects(false, now)
 	switch at, expires := expiry.ParseSeconds(v.Metadata.Get("X-Delete-At")); {
 	case expires && at > 0 && at <= now.Unix() && !isTrue(request.Get(swift.BackendOpenExpired)):

@@ -59,11 +59,11 @@ func (c *comparison) next(ctx context.Context, v Version) (reason string, err er
 	}
 	before := c.previous
 	c.previous = c.history.placeOf(have)
-	switch all, err := c.differences(ctx, v, have); {
+	switch all, _, err := c.differences(ctx, v, have); {
 	case err != nil:
 		return "", err
 	case len(all) > 0:
-		return "it differs in its " + string(all[0].what), nil
+		return "it differs in its " + string(all[0]), nil
 	case c.previous < before:
 		return "it is out of order", nil
 	case !v.Current:

@@ -180,7 +180,7 @@ func (k Key) addInOrder(ctx context.Context, wanted []Version) error {
 		}
 		have, err := k.copyIn(ctx, h, v)
 		if err == nil && have != nil {
-			err = k.update(ctx, v, have, v.mayHaveChanged()...)
+			err = k.catchUp(ctx, v, have)
 		}
 		if err != nil {
 			return err

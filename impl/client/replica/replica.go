@@ -1,6 +1,6 @@
 // Package replica copies the versions of one key from an apus bucket to a destination, and compares them. It never deletes a
 // version there, and shortens a retention only to put it into compliance mode. Each call reads what the destination has, so it can be
-// repeated after any failure.
+// repeated after any failure. If both sides have changed the tags or the legal hold of a version, their histories decide; see attributes.go.
 //
 // Another apus takes each version under its own ID, in any order. Any other store orders versions by their arrival; see order.go.
 package replica
@@ -10,12 +10,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net/http"
-	"net/url"
 	"path"
-	"slices"
 	"strings"
+	"time"
 
 	"apus/impl/client/copier"
 	"apus/impl/client/s3"
@@ -31,10 +31,16 @@ type Destination struct {
 	KeepsIDs bool
 	// exactKeys reports that it is known not to take keys for paths.
 	exactKeys bool
+	isApus    bool
 }
+
+// openTimeout limits Open, whose failure lets another proxy try.
+const openTimeout = 15 * time.Second
 
 // Open checks that a bucket has versioning, and finds out what kind of store it is in. source is the replication.BucketID of the source.
 func Open(ctx context.Context, store *s3.Store, name, source string) (*Destination, error) {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
 	b := store.Bucket(name)
 	status, h, err := b.Versioning(ctx, http.Header{replication.ReplicaHeader: {source}})
 	if err != nil {
@@ -46,7 +52,7 @@ func Open(ctx context.Context, store *s3.Store, name, source string) (*Destinati
 	if kind != "" {
 		b.Header.Set(replication.ReplicaHeader, "true")
 	}
-	return &Destination{b, kind == replication.KeepsIDs, kind != "" || h.Get("Server") == "AmazonS3"}, nil
+	return &Destination{Bucket: b, KeepsIDs: kind == replication.KeepsIDs, exactKeys: kind != "" || h.Get("Server") == "AmazonS3", isApus: kind != ""}, nil
 }
 
 // Version is a version or a delete marker of the source.
@@ -75,14 +81,6 @@ const (
 	metadata Attribute = "metadata"
 )
 
-// mayHaveChanged returns the attributes that a version gives a copy which it finds. An attempt may have made that before they changed.
-func (v Version) mayHaveChanged() []Attribute {
-	if v.Replica {
-		return []Attribute{Retention} // which only ever gets stricter
-	}
-	return []Attribute{Tags, Retention, Hold}
-}
-
 // Latest is later than any version.
 var Latest = swift.NewTimestamp(swift.MaxTicks-1, 0)
 
@@ -95,6 +93,7 @@ type Key struct {
 	Selected func(ctx context.Context, after, until swift.Timestamp) ([]Version, error)
 	// Progress is called with the number of bytes after each read.
 	Progress func(int)
+	Log      *slog.Logger
 }
 
 // checkName refuses a key that the destination may take for another.
@@ -139,7 +138,7 @@ func (k Key) addWithID(ctx context.Context, v Version) error {
 	if err != nil {
 		return err
 	}
-	return k.update(ctx, v, have, v.mayHaveChanged()...)
+	return k.catchUp(ctx, v, have)
 }
 
 // findNull returns the destination's null version if v is a copy of that, and otherwise nil. No ID leads to it while it is current.
@@ -163,8 +162,9 @@ func isDated(o *s3.Object, v Version) bool {
 	return max(o.Modified-seconds, seconds-o.Modified) <= 1
 }
 
-// Update gives the copy of a version one of its attributes. It does nothing if there is no copy.
-func (k Key) Update(ctx context.Context, v Version, a Attribute) error {
+// Update gives the copy of a version one of its attributes. It does nothing if there is no copy. hasChanged is false if the write
+// that was to change the attribute may have had no effect.
+func (k Key) Update(ctx context.Context, v Version, a Attribute, hasChanged bool) error {
 	if k.checkName() != nil { // it has no copy
 		return nil
 	}
@@ -172,11 +172,34 @@ func (k Key) Update(ctx context.Context, v Version, a Attribute) error {
 	if err != nil || have == nil {
 		return err
 	}
-	return k.update(ctx, v, have, a)
+	return k.update(ctx, v, have, hasChanged, a)
+}
+
+// findOriginal returns the destination's version of which v is a copy under another ID, or nil.
+func (k Key) findOriginal(ctx context.Context, v Version) (*s3.Object, error) {
+	own, err := k.head(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	source, _, _ := strings.Cut(own.Metadata.Get(replication.SourceMeta), " ")
+	id, err := swift.ParseTimestamp(source)
+	if err != nil { // it has kept its ID
+		return nil, nil
+	}
+	have, err := k.findID(ctx, Version{At: id})
+	if have == nil || have.ETag != own.ETag { // a third site may have the original
+		return nil, err
+	}
+	return have, nil
 }
 
 // find returns the copy of a version, or nil. Only a store that keeps IDs can have that of a delete marker found.
 func (k Key) find(ctx context.Context, v Version) (*s3.Object, error) {
+	if v.Replica && !v.Marker && k.To.isApus {
+		if original, err := k.findOriginal(ctx, v); original != nil || err != nil {
+			return original, err
+		}
+	}
 	if !k.To.KeepsIDs {
 		like, err := k.head(ctx, v)
 		if err != nil {
@@ -229,6 +252,9 @@ func (k Key) copy(ctx context.Context, v Version, h http.Header) error {
 	if job.Header = h; job.Foreign {
 		job.Header, job.Metadata = http.Header{}, h
 	}
+	if k.To.isApus {
+		maps.Copy(job.Header, historiesOf(o))
+	}
 	if _, err = job.Copy(ctx); err != nil || k.To.KeepsIDs {
 		return err
 	}
@@ -248,77 +274,3 @@ func (k Key) copy(ctx context.Context, v Version, h http.Header) error {
 func (k Key) mayBeNull(o *s3.Object) bool { return k.isFolder() && o.Size == 0 }
 
 const nullID = "null"
-
-// difference is one way in which a copy differs from its source. correct is nil if it cannot be changed.
-type difference struct {
-	what    Attribute
-	correct func() error
-}
-
-func (k Key) update(ctx context.Context, v Version, have *s3.Object, attributes ...Attribute) error {
-	all, err := k.differences(ctx, v, have)
-	for _, d := range all {
-		if d.what == content {
-			return fmt.Errorf("the destination has another version of %q with the ID %s; delete that one", k.Name, have.ID)
-		} else if err == nil && slices.Contains(attributes, d.what) {
-			err = d.correct()
-		}
-	}
-	return err
-}
-
-func (k Key) differences(ctx context.Context, v Version, have *s3.Object) (all []difference, err error) {
-	if v.Marker != have.Marker {
-		return []difference{{what: content}}, nil
-	} else if v.Marker {
-		return nil, nil
-	}
-	want, err := k.head(ctx, v)
-	if err != nil {
-		return nil, err
-	}
-	var wantTags, haveTags url.Values
-	if want.HasTags {
-		wantTags, err = k.From.Tags(ctx, want.Version)
-	}
-	if err == nil && (have.HasTags || !k.To.KeepsIDs) { // another store may omit the count
-		haveTags, err = k.To.Tags(ctx, have.Version)
-	}
-	if err != nil {
-		return nil, err
-	}
-	add := func(differs bool, what Attribute, correct func() error) {
-		if differs {
-			all = append(all, difference{what, correct})
-		}
-	}
-	retention := want.Lock.At(k.To.Clock.Now().Add(copier.LockMargin))
-	sameETag := have.ETag == want.ETag || !k.To.KeepsIDs && !copier.AreChecksums(have, want)
-	add(have.Size != want.Size || !sameETag, content, nil)
-	add(!s3.SameMetadata(withoutSource(have), withoutSource(want)), metadata, nil)
-	add(!maps.EqualFunc(haveTags, wantTags, slices.Equal), Tags, func() error { return k.To.SetTags(ctx, have.Version, wantTags) })
-	add(!covers(have.Lock.Retention, retention), Retention, func() error {
-		if have.Lock.Retention.Mode == governance && retention.Mode != governance { // a store takes this only as a bypass
-			return k.To.SetRetention(ctx, have.Version, retention)
-		}
-		return k.To.ExtendRetention(ctx, have.Version, retention)
-	})
-	add(have.Lock.Hold != want.Lock.Hold, Hold, func() error { return k.To.SetHold(ctx, have.Version, want.Lock.Hold) })
-	return all, nil
-}
-
-const governance = "GOVERNANCE"
-
-// covers reports whether a copy's retention protects it at least as well as its source's. If not, the copy gets that of its source.
-// A mixture of both could be a retention in compliance mode that no one has asked for, and that no one can end.
-func covers(have, want s3.Retention) bool {
-	isWeaker := have.Mode == governance && want.Mode != governance
-	return want.Mode == "" || have.Until >= want.Until && !isWeaker
-}
-
-func withoutSource(o *s3.Object) *s3.Object {
-	own := *o
-	own.Metadata = o.Metadata.Clone()
-	own.Metadata.Del(replication.SourceMeta)
-	return &own
-}

@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"apus/impl/swift/replication"
 )
 
 // Object is what the header of a GET or HEAD says about a version.
@@ -29,6 +31,8 @@ type Object struct {
 	KMS bool
 	// HasID reports that the response has named another version than the null one.
 	HasID bool
+	// TagsHistory and HoldHistory are the headers of package replication. They are empty unless the store has sent them.
+	TagsHistory, HoldHistory string
 }
 
 // Lock is the retention and the legal hold of a version.
@@ -52,6 +56,7 @@ func objectOf(v Version, resp *http.Response) *Object {
 	modified, _ := http.ParseTime(h.Get("Last-Modified")) // a store that omits it has none to keep
 	o.ETag, o.Size, o.Modified = strings.Trim(h.Get("Etag"), `"`), resp.ContentLength, max(0, modified.Unix())
 	o.HasID = cmp.Or(h.Get("X-Amz-Version-Id"), "null") != "null"
+	o.TagsHistory, o.HoldHistory = h.Get(replication.TagsHistoryHeader), h.Get(replication.HoldHistoryHeader)
 	o.HasTags = cmp.Or(h.Get("X-Amz-Tagging-Count"), "0") != "0"
 	until, _ := time.Parse(time.RFC3339, h.Get("X-Amz-Object-Lock-Retain-Until-Date")) // zero if absent
 	o.Lock = Lock{retentionOf(h.Get("X-Amz-Object-Lock-Mode"), until), h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON"}
@@ -253,11 +258,16 @@ func (b *Bucket) Tags(ctx context.Context, v Version) (url.Values, error) {
 
 // SetTags replaces the tags of a version.
 func (b *Bucket) SetTags(ctx context.Context, v Version, tags url.Values) error {
+	return b.SetTagsWith(ctx, v, tags, nil)
+}
+
+// SetTagsWith is like SetTags, with an additional header.
+func (b *Bucket) SetTagsWith(ctx context.Context, v Version, tags url.Values, h http.Header) error {
 	var doc tagging
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
 		doc.Set.Tags = append(doc.Set.Tags, tag{key, tags.Get(key)})
 	}
-	return b.write(ctx, v, "tagging", "Tagging", doc, nil)
+	return b.write(ctx, v, "tagging", "Tagging", doc, h)
 }
 
 // Lock reads the lock of a version in a bucket with Object Lock. Unlike Head, it fails if the client may not see it.
@@ -287,5 +297,10 @@ func (b *Bucket) ExtendRetention(ctx context.Context, v Version, r Retention) er
 
 // SetHold places or releases the legal hold of a version.
 func (b *Bucket) SetHold(ctx context.Context, v Version, on bool) error {
-	return b.write(ctx, v, "legal-hold", "LegalHold", legalHold{Status: map[bool]string{true: "ON", false: "OFF"}[on]}, nil)
+	return b.SetHoldWith(ctx, v, on, nil)
+}
+
+// SetHoldWith is like SetHold, with an additional header.
+func (b *Bucket) SetHoldWith(ctx context.Context, v Version, on bool, h http.Header) error {
+	return b.write(ctx, v, "legal-hold", "LegalHold", legalHold{Status: map[bool]string{true: "ON", false: "OFF"}[on]}, h)
 }

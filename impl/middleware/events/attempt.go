@@ -107,7 +107,7 @@ func perform(ctx context.Context, k sourceKey, pair replica.Key, t task) (isFina
 	case err != nil || len(wanted) == 0:
 		return isFinal, err
 	case t.Kind == copyAttributes:
-		return isFinal, pair.Update(ctx, wanted[0], t.Attribute)
+		return isFinal, pair.Update(ctx, wanted[0], t.Attribute, !t.Open)
 	}
 	return isFinal, pair.Add(ctx, wanted)
 }

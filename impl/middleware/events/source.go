@@ -79,7 +79,7 @@ func (s *Service) sourceKey(key swift.Path, bucket *info.ContainerInfo, c *repli
 func (k sourceKey) pairedWith(to *replica.Destination, progress func(int)) replica.Key {
 	store := s3.Store{Endpoint: "http://source", Transport: middleware.Provided[LocalS3](k.provided)(k.base, k.key.Account), Clock: k.host.Clock, ReadOnly: true}
 	return replica.Key{
-		Name: k.key.Object, From: store.Bucket(k.key.Container), To: to, Progress: progress,
+		Name: k.key.Object, From: store.Bucket(k.key.Container), To: to, Progress: progress, Log: k.host.Log,
 		Selected: func(ctx context.Context, after, until swift.Timestamp) ([]replica.Version, error) {
 			all, err := k.versions(ctx, after, until)
 			return pick(all, func(v version) bool { return !v.Replica && k.selects(v) }), err

@@ -77,6 +77,11 @@ func (w *write) prepareCopies(c *replication.Config) {
 	for _, p := range w.copies {
 		mark.Destinations = append(mark.Destinations, p.to.ID)
 	}
+	if w.req.Method == http.MethodPut && !mark.Replica { // a copy does not share the changes of its source
+		delete(w.req.Header, replication.TagsHistorySysmeta)
+		delete(w.req.Header, replication.HoldHistorySysmeta)
+		delete(w.req.Header, replication.HoldSiteSysmeta)
+	}
 	if delete(w.req.Header, replication.MarkSysmeta); w.req.Method == http.MethodPut && (mark.Replica || len(w.copies) > 0) { // a copy has its source's
 		w.req.Header.Set(replication.MarkSysmeta, mark.String())
 	}

@@ -113,6 +113,7 @@ func (c *call) request(method, container, object string) *web.Request {
 func (c *call) do(r *web.Request) (*web.Response, error) {
 	path := swiftPath(r)
 	c.orderChange(r, path)
+	c.keepHistories(r, path)
 	imported := c.backdate(r, path)
 	resp := c.next.Serve(c.ctx, r)
 	if isLate := resp.Status == http.StatusAccepted || resp.Status == http.StatusConflict; imported && isLate && resp.Header[quorum.RefusedHeader] == nil {

@@ -78,7 +78,7 @@ func (h *importHandler) admitReplica(op operation) error {
 	c.client.Meta.Mu.Lock()
 	c.client.Meta.Replica = true
 	c.client.Meta.Mu.Unlock()
-	return h.parseWrite(op)
+	return cmp.Or(c.checkHistories(), h.parseWrite(op))
 }
 
 // mayImport reports whether more than an ACL has allowed the operation, whose effects include importAction.

@@ -77,6 +77,7 @@ func (m *metadataUpdater) updateOnce(query url.Values, prefix string, fill func(
 	if err := fill(post.Header, object); err != nil {
 		return "", err
 	}
+	c.addHistory(post.Header, object, prefix, bucket)
 	if err := m.config.markMutableMeta(); err != nil {
 		return "", err
 	}

@@ -11,6 +11,8 @@
 //
 // This is format version 14. A bucket has its [Config] in the sysmeta Replication, as percent-encoded JSON in chunks, and its
 // [Config.Scan] also in Scan. A version has its [Mark] in the sysmeta Replication, as has a delete marker that is a replica.
+//
+// Format version 15 adds the [TagsHistory] and the [HoldHistory] of a version, which decide between the changes of two sites.
 package replication
 
 import (
@@ -131,6 +133,11 @@ func (c *Config) Rule(destination, key, tags string) (best *Rule) {
 // Any reports whether some rule of a destination satisfies f.
 func (c *Config) Any(destination string, f func(Rule) bool) bool {
 	return slices.ContainsFunc(c.Rules, func(r Rule) bool { return r.Destination == destination && f(r) })
+}
+
+// ReturnsChanges reports whether some rule replicates the changes of the replicas that a key has.
+func (c *Config) ReturnsChanges(key string) bool {
+	return slices.ContainsFunc(c.Rules, func(r Rule) bool { return r.Modifications && r.Covers(key) })
 }
 
 // Scans reports whether a destination gets existing objects.

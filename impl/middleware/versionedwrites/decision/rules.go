@@ -7,6 +7,7 @@ import (
 	"apus/impl/client/metaupdate"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/replication"
 )
 
 // put makes the staged version current. It keeps its place if it can, and is copied if another write has overtaken it,
@@ -284,6 +285,7 @@ func (p *plan) update() Verdict {
 		metaupdate.Keep(request, objectlock.MetadataPrefix)
 	}
 	next := metaupdate.Merge(request, v.Metadata)
+	replication.MergeHistories(v.Metadata, next)
 	objectlock.UpdateGuard(request, v.Metadata, next, p.now, guardLifetime)
 	if p.out.Err = objectlock.CheckChange(v.Metadata, next, p.Bypass, p.now); p.out.Err != nil {
 		return Locked
