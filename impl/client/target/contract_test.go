@@ -2,6 +2,7 @@ package target
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -51,6 +52,24 @@ func connect(t *testing.T, c Config, timeout time.Duration) client {
 func (c client) send(ctx context.Context, batch []Message) []error {
 	errs := c.Send(ctx, batch)
 	require.Len(c.t, errs, len(batch))
+	var deferred []Message
+	var failure error
+	for i := range errs {
+		if errs[i] = Await(errs[i]); errors.Is(errs[i], ErrDeferred) {
+			deferred = append(deferred, batch[i])
+		} else if errs[i] != nil && !errors.Is(errs[i], ErrRejected) {
+			failure = errs[i]
+		}
+	}
+	later := slices.Repeat([]error{failure}, len(deferred))
+	if failure == nil && len(deferred) > 0 { // the target is only slow
+		later = c.send(ctx, deferred)
+	}
+	for i := range errs {
+		if errors.Is(errs[i], ErrDeferred) {
+			errs[i], later = later[0], later[1:]
+		}
+	}
 	require.NotContains(c.t, fmt.Sprint(errs), "secret")
 	return errs
 }

@@ -38,7 +38,7 @@ func NewStore(h *host.Host, c Config) (*s3.Store, error) {
 	}
 	const connections = 32
 	return &s3.Store{Endpoint: map[string]string{"s3": "https://", "s3+http": "http://"}[u.Scheme] + u.Host, Clock: h.Clock, Credentials: keys, Transport: &http.Transport{
-		DialContext: dialer(h, defaultTimeout), TLSClientConfig: settings, TLSHandshakeTimeout: defaultTimeout, ExpectContinueTimeout: 5 * time.Second,
+		DialContext: dialer(h, dialTimeout), TLSClientConfig: settings, TLSHandshakeTimeout: defaultTimeout, ExpectContinueTimeout: 5 * time.Second,
 		MaxIdleConnsPerHost: connections, DisableCompression: true,
 	}}, nil
 }

@@ -24,8 +24,12 @@ import (
 	"apus/impl/host"
 )
 
-// defaultTimeout limits the wait for a target's acknowledgement.
-const defaultTimeout = 30 * time.Second
+const (
+	// defaultTimeout limits the wait for a target's acknowledgement.
+	defaultTimeout = 30 * time.Second
+	// dialTimeout limits the wait for a connection to a webhook or an S3 store. Linux sends at least four SYNs in that time.
+	dialTimeout = 10 * time.Second
+)
 
 // Config describes a target. Its JSON is part of the storage format of package events.
 type Config struct {
@@ -78,10 +82,32 @@ type Message struct {
 // ErrRejected marks the error for a message that a working target has refused. It may accept others.
 var ErrRejected = errors.New("the target has rejected the event")
 
+// ErrNoResponse marks the error for a message that a webhook has been sent, and has not responded to in time. It may respond to others.
+var ErrNoResponse = errors.New("the webhook hangs")
+
+// ErrDeferred is the error for a message that has not been sent, because it would have had to wait for overdue ones.
+var ErrDeferred = errors.New("the event waits for the responses to earlier ones")
+
+// Overdue is the error for a message whose request goes on after Send has returned, so that it delays no others.
+type Overdue struct {
+	// Result gets the error for the message, within a bounded time and promptly after the context of Send has ended.
+	Result <-chan error
+}
+
+func (Overdue) Error() string { return "the target has yet to respond" }
+
+// Await returns the result of an Overdue, and any other error as it is.
+func Await(err error) error {
+	if overdue, ok := errors.AsType[Overdue](err); ok {
+		return <-overdue.Result
+	}
+	return err
+}
+
 // Sender is the connection to a target. One goroutine uses it.
 type Sender interface {
 	// Send returns an error for each message, which is nil only if the target has acknowledged it. It returns within a bounded
-	// time for each message, and promptly after ctx has ended. No error contains a secret.
+	// time for each message, and promptly after ctx has ended. No error contains a secret. Only a webhook gives [Overdue] and ErrDeferred.
 	Send(ctx context.Context, messages []Message) []error
 	// Close ends the sender's connections and goroutines.
 	Close()

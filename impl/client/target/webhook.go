@@ -6,14 +6,15 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
@@ -23,8 +24,11 @@ import (
 )
 
 const (
-	// lanes is the number of requests that a webhook gets at once.
-	lanes = 8
+	// lanes is the number of requests that a webhook gets at once, and maxRequests that number with the overdue ones.
+	lanes       = 8
+	maxRequests = 64
+	// patience is the time after which a request is overdue, and its lane goes on with another key.
+	patience = 500 * time.Millisecond
 	// bodyTimeout limits the wait for the body of a response, which is read only to keep the connection.
 	bodyTimeout = 100 * time.Millisecond
 )
@@ -34,6 +38,12 @@ type webhook struct {
 	Config
 	timeout   time.Duration
 	transport *http.Transport
+	// slots has an element for each request in progress.
+	slots    chan struct{}
+	requests panics.WaitGroup
+	// open ends with Close, and with it the overdue requests.
+	open  context.Context
+	close context.CancelFunc
 }
 
 func newWebhook(h *host.Host, c Config, timeout time.Duration) (Sender, error) {
@@ -46,41 +56,108 @@ func newWebhook(h *host.Host, c Config, timeout time.Duration) (Sender, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &webhook{c, timeout, &http.Transport{
-		DialContext:     dialer(h, timeout),
+	w := &webhook{Config: c, timeout: timeout, slots: make(chan struct{}, maxRequests), transport: &http.Transport{
+		DialContext:     dialer(h, dialTimeout),
 		TLSClientConfig: settings, TLSHandshakeTimeout: timeout, MaxIdleConnsPerHost: lanes, MaxResponseHeaderBytes: 64 << 10, DisableCompression: true,
-	}}, nil
+	}}
+	w.open, w.close = context.WithCancel(context.Background())
+	return w, nil
 }
 
-// Send implements Sender. A lane stops at its first error other than a rejection.
+// Send implements Sender. Each lane takes one key after another, and stops at its first error that any message could have got.
 func (w *webhook) Send(ctx context.Context, messages []Message) []error {
-	var byLane [lanes][]int
-	for i, m := range messages {
-		lane := crc32.ChecksumIEEE([]byte(m.Key)) % lanes
-		byLane[lane] = append(byLane[lane], i)
+	keys := groupByKey(messages)
+	waiting := make(chan []int, len(keys))
+	for _, indexes := range keys {
+		waiting <- indexes
 	}
-	errs := slices.Repeat([]error{errors.New("the event was not sent")}, len(messages)) // remains after a panic
+	close(waiting)
+	errs := slices.Repeat([]error{errNotSent}, len(messages)) // remains after a panic
 	var g panics.Group
-	for _, lane := range byLane {
+	for range min(lanes, len(keys)) {
 		g.Go(func() error {
-			var err error
-			for _, i := range lane {
-				if err == nil || errors.Is(err, ErrRejected) {
-					err = w.post(ctx, messages[i].Body)
+			for indexes := range waiting {
+				if err := w.sendKey(ctx, messages, indexes, errs); err != nil {
+					return err
 				}
-				errs[i] = err
 			}
 			return nil
 		})
 	}
-	_ = g.Wait() // errs has the errors
+	unavailable := g.Wait()
+	for indexes := range waiting { // all lanes have stopped
+		for _, i := range indexes {
+			errs[i] = unavailable
+		}
+	}
 	return errs
 }
 
+var errNotSent = errors.New("the event was not sent")
+
+// groupByKey returns the indexes of each key's messages, in the order of the keys' first ones.
+func groupByKey(messages []Message) (keys [][]int) {
+	places := map[string]int{}
+	for i, m := range messages {
+		if _, ok := places[m.Key]; !ok {
+			places[m.Key], keys = len(keys), append(keys, nil)
+		}
+		keys[places[m.Key]] = append(keys[places[m.Key]], i)
+	}
+	return keys
+}
+
+// sendKey sends the messages of one key in order, and sets their errors. It returns the error that has made the webhook unavailable, if any.
+func (w *webhook) sendKey(ctx context.Context, messages []Message, indexes []int, errs []error) (unavailable error) {
+	var rest error // for the messages that are not sent
+	for _, i := range indexes {
+		if errs[i] = rest; rest != nil {
+			continue
+		}
+		switch errs[i] = w.attempt(ctx, messages[i].Body); {
+		case errs[i] == nil, errors.Is(errs[i], ErrRejected):
+		case errors.Is(errs[i], ErrDeferred), errors.As(errs[i], new(Overdue)):
+			rest = ErrDeferred
+		default:
+			rest, unavailable = errs[i], errs[i]
+		}
+	}
+	return unavailable
+}
+
+// attempt posts a message, and waits for the result until the request is overdue.
+func (w *webhook) attempt(ctx context.Context, body []byte) error {
+	select {
+	case w.slots <- struct{}{}:
+	default:
+		return ErrDeferred
+	}
+	result := make(chan error, 1)
+	w.requests.Go(func() {
+		err := errNotSent // remains after a panic
+		defer func() {
+			<-w.slots
+			result <- err
+		}()
+		err = w.post(ctx, body)
+	})
+	timer := time.NewTimer(patience)
+	defer timer.Stop()
+	select {
+	case err := <-result:
+		return err
+	case <-timer.C:
+		return Overdue{result}
+	}
+}
+
 // post follows no redirect, because only an administrator chooses the address.
-func (w *webhook) post(ctx context.Context, body []byte) error {
-	ctx, cancel := withTimeout(ctx, w.timeout)
+func (w *webhook) post(caller context.Context, body []byte) error {
+	ctx, cancel := withTimeout(caller, w.timeout)
 	defer cancel()
+	defer context.AfterFunc(w.open, cancel)()
+	var isSent atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { isSent.Store(true) }})
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(body))
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		return failed.Err
@@ -100,9 +177,13 @@ func (w *webhook) post(ctx context.Context, body []byte) error {
 		req.SetBasicAuth(user.Username(), password)
 	}
 	resp, err := w.transport.RoundTrip(req)
-	if err != nil && mayQuoteResponse(err) {
+	switch hasTimedOut := ctx.Err() != nil && caller.Err() == nil; {
+	case err == nil:
+	case hasTimedOut && isSent.Load():
+		return fmt.Errorf("%w: %w", ErrNoResponse, context.Cause(ctx))
+	case mayQuoteResponse(err):
 		return errors.New("the webhook's response is not valid HTTP; check the scheme and the port of its URL")
-	} else if err != nil {
+	default:
 		return err
 	}
 	defer resp.Body.Close() // only read from
@@ -141,4 +222,8 @@ func statusError(status int) error {
 }
 
 // Close implements Sender.
-func (w *webhook) Close() { w.transport.CloseIdleConnections() }
+func (w *webhook) Close() {
+	w.close()
+	w.requests.Wait()
+	w.transport.CloseIdleConnections()
+}

@@ -20,9 +20,13 @@ const (
 	// pollInterval is the pause between two passes of the holder, and idleTime how long it makes them after the last row.
 	pollInterval = 200 * time.Millisecond
 	idleTime     = 15 * time.Second
-	// The pause after a failure doubles from firstBackoff to maxBackoff.
-	firstBackoff = 500 * time.Millisecond
-	maxBackoff   = 30 * time.Second
+	// The pause after a failure doubles from firstBackoff to maxBackoff. That of the first courier ends at maxNewBackoff, because
+	// the failure may be that of one event, which then delays the next by so much.
+	firstBackoff  = 500 * time.Millisecond
+	maxBackoff    = 30 * time.Second
+	maxNewBackoff = 4 * time.Second
+	// keyPatience is how long an overdue event keeps the later ones of its key waiting, so that a slow target gets them one by one.
+	keyPatience = 5 * time.Second
 	// A target that takes no event gets at most retryPageSize of those that were set aside after each pause.
 	pageSize      = 1000
 	retryPageSize = 100
@@ -31,7 +35,8 @@ const (
 )
 
 // courier sends rows to a target. The holder of a lease has two, each with its own connections. The first sends new events, and sets
-// aside those that a working target does not take. The second retries those, so that they delay no others.
+// aside those that a working target does not take. The second retries those, so that they delay no others. Neither waits for a
+// response that is overdue: its row stays in the queue, and a later pass collects the result.
 type courier struct {
 	*sender
 	to      target.Sender // nil if the events are discarded
@@ -43,12 +48,32 @@ type courier struct {
 	// probed is the name of the last row that probe has sent, and isWorking whether the target has taken it.
 	probed    string
 	isWorking bool
+	overdue   []overdueLetter
+	// hasDelivered and hasDeferred describe the last page: the target has taken some event, and some event has been left for later.
+	hasDelivered, hasDeferred bool
 }
 
 // letter is a done row and its message.
 type letter struct {
 	row rows.Row
 	target.Message
+}
+
+func letterOf(r rows.Row, e entry) letter {
+	return letter{r, target.Message{Key: e.Bucket + "/" + e.Key, Body: e.Rule.Message(&e.Event)}}
+}
+
+// overdueLetter is a letter whose request is in progress.
+type overdueLetter struct {
+	letter
+	target.Overdue
+	age host.Stopwatch
+}
+
+// sentLetter is a letter, and the error with which its request has ended.
+type sentLetter struct {
+	letter
+	err error
 }
 
 // dueBefore returns the name before which rows are due for the first courier.
@@ -62,22 +87,45 @@ func (c *courier) deliver(ctx context.Context) {
 		sawRows := false
 		err := c.queue.Drain(ctx, rows.Range{Before: c.dueBefore(), Limit: pageSize}, c.host.Clock.Now, func(page rows.Page) ([]rows.Row, error) {
 			sawRows = true
-			done, refused, err := c.consume(ctx, page)
-			if failed := c.moveAside(ctx, refused); failed != nil {
-				return done, failed
-			} else if len(refused) > 0 { // the second courier reports their errors
-				return append(done, refused...), nil
-			} else if err != nil && len(page.Rows) == pageSize {
-				return append(done, c.probe(ctx, page.Rows[pageSize-1].Name)...), err
-			}
-			return done, err
+			return c.deliverPage(ctx, page)
 		})
-		c.note(ctx, c.retries, err)
+		if errors.Is(err, target.ErrDeferred) {
+			err = nil
+		}
+		c.record(ctx, err)
 		if c.adjustBackoff(err != nil); host.Sleep(ctx, max(pollInterval, c.backoff)) != nil {
 			return
 		} else if sawRows || err != nil || c.hasRetries.Load() {
 			idle = host.StartStopwatch()
 		}
+	}
+}
+
+// deliverPage returns the rows of a page that can be removed. Any error ends the pass, as it must if later pages would overtake an event.
+func (c *courier) deliverPage(ctx context.Context, page rows.Page) ([]rows.Row, error) {
+	done, refused, err := c.consume(ctx, page)
+	if len(refused) > 0 && errors.Is(err, target.ErrNoResponse) { // the second courier would take as long to find that out
+		c.note(ctx, true, err)
+	}
+	if failed := c.moveAside(ctx, refused); failed != nil {
+		return done, failed
+	}
+	if len(refused) > 0 { // the second courier reports their errors
+		done, err = append(done, refused...), nil
+	}
+	switch {
+	case err != nil && len(page.Rows) == pageSize:
+		return append(done, c.probe(ctx, page.Rows[pageSize-1].Name)...), err
+	case err == nil && c.hasDeferred:
+		return done, target.ErrDeferred
+	}
+	return done, err
+}
+
+// record notes the error of a pass. One that has only begun requests does not show that the target works again.
+func (c *courier) record(ctx context.Context, err error) {
+	if err != nil || c.hasDelivered || len(c.overdue) == 0 {
+		c.note(ctx, c.retries, err)
 	}
 }
 
@@ -129,13 +177,13 @@ func (c *courier) retry(ctx context.Context) {
 			after = page.Rows[retryPageSize-1].Name
 		}
 		if failure = cmp.Or(err, failure); failure != nil || after == "" {
-			c.note(ctx, c.retries, failure)
+			c.record(ctx, failure)
 		}
 		// The loop's condition sees the errors of these waits.
 		switch c.adjustBackoff(err != nil && len(done) == 0); {
 		case c.backoff > 0:
 			_ = host.Sleep(ctx, c.backoff)
-		case after == "" && (failure != nil || len(page.Rows) > 0):
+		case c.hasDeferred && len(page.Rows) > 0, after == "" && (failure != nil || len(page.Rows) > 0):
 			_ = host.Sleep(ctx, firstBackoff)
 		case after == "":
 			_ = c.setAside.await(ctx, checkInterval)
@@ -147,7 +195,11 @@ func (c *courier) retry(ctx context.Context) {
 }
 
 func (c *courier) adjustBackoff(failed bool) {
-	if c.backoff = min(max(2*c.backoff, firstBackoff), maxBackoff); !failed {
+	limit := maxNewBackoff
+	if c.retries {
+		limit = maxBackoff
+	}
+	if c.backoff = min(max(2*c.backoff, firstBackoff), limit); !failed {
 		c.backoff = 0
 	}
 }
@@ -158,6 +210,7 @@ func (c *courier) consume(ctx context.Context, page rows.Page) (done, refused []
 	c.mu.Lock()
 	c.mu.backlog = page.Total
 	c.mu.Unlock()
+	c.hasDelivered, c.hasDeferred = false, false
 	if c.to == nil {
 		done, err = c.abandoned(ctx, page)
 		return done, nil, err
@@ -172,7 +225,7 @@ func (c *courier) consume(ctx context.Context, page rows.Page) (done, refused []
 		case err != nil:
 			unreadable, decodeErr = append(unreadable, r), err
 		case e.Doubt == nil:
-			letters = append(letters, letter{r, target.Message{Key: e.Bucket + "/" + e.Key, Body: e.Rule.Message(&e.Event)}})
+			letters = append(letters, letterOf(r, e))
 		case !isNew || c.host.Clock.Now().Sub(at).Abs() >= doubtAge: // the writer's clock may be ahead
 			doubts, open = append(doubts, r), append(open, e)
 		}
@@ -195,33 +248,84 @@ func (c *courier) abandoned(ctx context.Context, page rows.Page) ([]rows.Row, er
 	return page.Rows, nil
 }
 
-// send is the part of consume for events. A target that has taken one is working, so it has refused the others.
+// send is the part of consume for events. Its results include those of the overdue ones that have ended. A target that has
+// taken one is working, so it has refused the others.
 func (c *courier) send(ctx context.Context, letters []letter) (done, refused []rows.Row, failure error) {
-	if len(letters) == 0 {
+	letters = c.withoutWaiting(letters)
+	outcomes := append(c.collect(), c.post(ctx, letters)...)
+	if len(outcomes) == 0 {
 		return nil, nil, nil
 	}
-	c.reorder(letters)
-	messages := make([]target.Message, len(letters))
-	for i, l := range letters {
-		messages[i] = l.Message
-	}
 	var others []rows.Row
-	for i, err := range c.to.Send(ctx, messages) {
+	for _, o := range outcomes {
 		switch {
-		case err == nil:
-			done = append(done, letters[i].row)
-		case errors.Is(err, target.ErrRejected):
-			refused, failure = append(refused, letters[i].row), err
+		case o.err == nil:
+			done = append(done, o.row)
+		case errors.Is(o.err, target.ErrRejected), errors.Is(o.err, target.ErrNoResponse):
+			refused, failure = append(refused, o.row), o.err
 		default:
-			others, failure = append(others, letters[i].row), err
+			others, failure = append(others, o.row), o.err
 		}
 	}
 	c.metrics.EmitCount(event.Count{Name: "events.delivered", Value: int64(len(done))})
 	if len(done) > 0 || c.isWorking {
 		refused = append(refused, others...)
 	}
-	c.isWorking = false
+	c.isWorking, c.hasDelivered = false, len(done) > 0
+	c.noteDelivery(c.hasDelivered)
 	return done, refused, failure
+}
+
+// withoutWaiting removes the letters that are overdue, and those that must wait for an overdue one of their key.
+func (c *courier) withoutWaiting(letters []letter) []letter {
+	names, keys := map[string]bool{}, map[string]bool{}
+	for _, o := range c.overdue {
+		if names[o.row.Name] = true; o.age.Elapsed() < keyPatience {
+			keys[o.Key] = true
+		}
+	}
+	letters = slices.DeleteFunc(letters, func(l letter) bool { return names[l.row.Name] })
+	all := len(letters)
+	letters = slices.DeleteFunc(letters, func(l letter) bool { return keys[l.Key] })
+	c.hasDeferred = len(letters) < all
+	return letters
+}
+
+// collect returns the overdue letters whose requests have ended.
+func (c *courier) collect() (outcomes []sentLetter) {
+	c.overdue = slices.DeleteFunc(c.overdue, func(o overdueLetter) bool {
+		select {
+		case err := <-o.Result:
+			outcomes = append(outcomes, sentLetter{o.letter, err})
+			return true
+		default:
+			return false
+		}
+	})
+	return outcomes
+}
+
+// post sends letters, and returns those whose requests have ended.
+func (c *courier) post(ctx context.Context, letters []letter) (outcomes []sentLetter) {
+	if len(letters) == 0 {
+		return nil
+	}
+	c.reorder(letters)
+	messages := make([]target.Message, len(letters))
+	for i, l := range letters {
+		messages[i] = l.Message
+	}
+	for i, err := range c.to.Send(ctx, messages) {
+		switch overdue, isOverdue := errors.AsType[target.Overdue](err); {
+		case isOverdue:
+			c.overdue = append(c.overdue, overdueLetter{letters[i], overdue, host.StartStopwatch()})
+		case errors.Is(err, target.ErrDeferred):
+			c.hasDeferred = true
+		default:
+			outcomes = append(outcomes, sentLetter{letters[i], err})
+		}
+	}
+	return outcomes
 }
 
 // reorder changes the order after a failure, because a target gets no more messages after one that makes it unavailable. The

@@ -155,3 +155,40 @@ func TestWholePageOfUnwantedEventsKeepsNoOtherWaiting(t *testing.T) {
 		w.expect(soon, "ObjectCreated:Put next")
 	})
 }
+
+func TestEventsOnWhichTheWebhookHangsDelayNoOther(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		const bad = 20 // more than its lanes
+		w.subscribe(200, rule(hookARN, allEvents))
+		w.refuseBad(500, 31*time.Second)
+		for i := range bad {
+			w.s3(200, "PUT", fmt.Sprint("/data/bad", i), "")
+		}
+		w.expect(3 * soon) // each takes a lane for half a second
+		for range 60 {
+			w.s3(200, "PUT", "/data/good", "")
+			w.expect(soon, "ObjectCreated:Put good")
+		}
+		r := w.report()
+		require.True(t, r.Failing && r.Backlog == bad && strings.Contains(r.LastError, "no response"), "%+v", r)
+		w.hook.respond(nil)
+		require.Len(t, w.hook.take(2*time.Minute), bad)
+	})
+}
+
+func TestSlowWebhookGetsTheEventsOfAKeyOneByOne(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		w.subscribe(200, rule(hookARN, allEvents))
+		w.hook.respond(func(r received) int {
+			if r.EventName == "ObjectCreated:Put" {
+				time.Sleep(3 * time.Second)
+			}
+			return 200
+		})
+		for range 2 {
+			w.s3(200, "PUT", "/data/k", "")
+			w.s3(204, "DELETE", "/data/k", "")
+		}
+		w.expect(10*time.Second, "ObjectCreated:Put k", "ObjectRemoved:Delete k", "ObjectCreated:Put k", "ObjectRemoved:Delete k")
+	})
+}

@@ -24,8 +24,9 @@
 //  4. An old open row is a doubt. That proxy reads the key from a majority, and reports the write only if it finds it (doubt.go). It
 //     looks again until several reads have reached all primaries, because a write on a minority can take effect late.
 //
-// The lease only avoids repeats. A target that is slow or down keeps only its own queue waiting, until that reaches the target's
-// limit and the writes that would add to it get 503.
+// The lease only avoids repeats. It passes to another proxy if that reaches the target and its holder does not (takeover.go).
+// A target that is slow or down keeps only its own queue waiting, until that reaches the target's limit and the writes that would add
+// to it get 503.
 //
 // A client of ListenBucketNotification makes its proxy a temporary destination of the bucket (listen.go).
 //
@@ -45,7 +46,8 @@
 //
 // # Storage format
 //
-// All of this is format version 14. The rules of a bucket are its sysmeta Notification, a percent-encoded JSON list of
+// All of this is format version 14, except that version 15 adds Stalled and Unreachable to a [Status].
+// The rules of a bucket are its sysmeta Notification, a percent-encoded JSON list of
 // notification.Rule in chunks. Its sysmeta Notification-Listener-<proxy> is the time until which that proxy has listeners. An object
 // that is written under a rule has the sysmeta Event-Token, by which step 4 recognizes it.
 //

@@ -44,6 +44,8 @@ type lane struct {
 	absentSince time.Duration
 	workers     panics.Group
 	started     int // counts them
+	// isUnreachable reports that the last attempt to open the destination has failed.
+	isUnreachable bool
 
 	mu       sync.Mutex // guards the rest
 	busy     map[string]bool
@@ -140,7 +142,7 @@ func (l *lane) report(oldest time.Time) {
 	l.mu.Lock()
 	err := cmp.Or(l.roundErr, l.taskErr)
 	l.mu.Unlock()
-	l.setLane(l.id, laneState{oldest, err})
+	l.setLane(l.id, laneState{oldest, err, l.isUnreachable})
 }
 
 // endRound forgets the tasks whose rows are gone, and keeps the error of the oldest of the others.
@@ -240,6 +242,7 @@ func (l *lane) refresh(ctx context.Context, bucket swift.Path) (err error) {
 	if v.bucket, v.config, err = l.readRules(ctx, bucket); err != nil {
 		return err
 	}
+	l.isUnreachable = false
 	switch d := v.config.Destination(l.id); {
 	case d == nil && l.absentSince < 0:
 		l.absentSince = v.read
@@ -249,6 +252,7 @@ func (l *lane) refresh(ctx context.Context, bucket swift.Path) (err error) {
 	default:
 		l.absentSince = -1
 		if v.to, err = replica.Open(ctx, l.store, d.Bucket, replication.BucketID(bucket.Container, v.bucket.PutTimestamp)); err != nil {
+			l.isUnreachable = true
 			return err
 		}
 	}

@@ -34,6 +34,10 @@ type Status struct {
 	Failing     bool      `json:"failing,omitempty"`
 	LastError   string    `json:"last_error,omitempty"`
 	LastErrorAt time.Time `json:"last_error_at,omitzero"`
+	// Stalled reports that the target has taken no event from the holder for a while. Unreachable is the ID of a destination of
+	// replication that the holder cannot open. Both invite other proxies to try; see takeover.go.
+	Stalled     bool   `json:"stalled,omitempty"`
+	Unreachable string `json:"unreachable,omitempty"`
 	// Oldest is when the oldest task of replication was queued, and Errors has those of some destinations, by their IDs.
 	Oldest time.Time         `json:"oldest,omitzero"`
 	Errors map[string]string `json:"errors,omitempty"`
@@ -88,8 +92,24 @@ func (l *lease) acquire(ctx context.Context) (Status, error) {
 	if isFree := err == nil && (status.Holder == "" || status.Holder == l.id()); !isFree && l.unchanged.Elapsed() < leaseLife {
 		return status, errLeaseLost
 	}
-	l.hasExpired, status.Holder = status.Holder != "" || err != nil, l.id()
-	return status, l.write(ctx, status, err == nil)
+	return l.take(ctx, status, err == nil)
+}
+
+// seize takes the lease from its holder, if that still gets nowhere.
+func (l *lease) seize(ctx context.Context) (Status, error) {
+	status, etag, err := l.readStatus(ctx, l.target)
+	if err != nil || !status.invites() {
+		return status, errLeaseLost
+	}
+	l.etag, l.unchanged = etag, host.StartStopwatch()
+	return l.take(ctx, status, true)
+}
+
+// take makes this proxy the holder in a status. isKnown is false if the status could not be read.
+func (l *lease) take(ctx context.Context, status Status, isKnown bool) (Status, error) {
+	l.hasExpired, status.Holder = status.Holder != "" || !isKnown, l.id()
+	status.Stalled, status.Unreachable = false, ""
+	return status, l.write(ctx, status, isKnown)
 }
 
 // write replaces the status, on the condition that it is unchanged. If the voters cannot decide that, it writes without a

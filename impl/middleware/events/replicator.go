@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -45,6 +46,8 @@ type replicator struct {
 type laneState struct {
 	oldest time.Time // when its first task was queued
 	err    error
+	// isUnreachable reports that the last attempt to open the destination has failed.
+	isUnreachable bool
 }
 
 // replicate runs the lanes until the queue has been empty for idleTime.
@@ -107,12 +110,16 @@ func (r *replicator) endLane(id string) {
 // record puts the states of the lanes into the status. err is that of the queue.
 func (r *replicator) record(ctx context.Context, err error) {
 	var oldest time.Time
+	var unreachable []string
 	failures := map[string]string{}
 	r.mu.Lock()
 	for _, id := range slices.Sorted(maps.Keys(r.lanes)) {
 		l := r.lanes[id]
 		if !l.oldest.IsZero() && (oldest.IsZero() || l.oldest.Before(oldest)) {
 			oldest = l.oldest
+		}
+		if l.isUnreachable {
+			unreachable = append(unreachable, id)
 		}
 		if l.err != nil && len(failures) < maxReportedErrors {
 			failures[id], err = errorText(l.err), l.err
@@ -123,6 +130,9 @@ func (r *replicator) record(ctx context.Context, err error) {
 	r.sender.mu.Lock()
 	defer r.sender.mu.Unlock()
 	r.sender.mu.status.Oldest, r.sender.mu.status.Errors = oldest.UTC(), failures
+	if r.sender.mu.status.Unreachable = ""; len(unreachable) > 0 {
+		r.sender.mu.status.Unreachable = unreachable[rand.N(len(unreachable))] // some may fail for every proxy
+	}
 }
 
 // checkStore returns an error unless r.store was the target's store a moment ago. Every change of a row follows it, so from

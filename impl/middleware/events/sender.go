@@ -31,12 +31,15 @@ type sender struct {
 	inherits bool
 	// hasRetries keeps the lease while the second courier has work.
 	hasRetries atomic.Bool
+	trials     trials
 	mu         struct {
 		sync.Mutex
 		status  Status
 		backlog int64
 		reread  host.Stopwatch // since the targets were read for an error
 		failing map[bool]bool  // by courier.retries
+		// delivered is the time since the target has last taken an event, or since the lease was taken.
+		delivered host.Stopwatch
 	}
 }
 
@@ -70,9 +73,13 @@ func (s *sender) check(ctx context.Context) error {
 		return nil
 	}
 	status, err := s.lease.acquire(ctx)
+	if errors.Is(err, errLeaseLost) {
+		status, err = s.takeOver(ctx, status)
+	}
 	if err != nil {
 		return err
 	}
+	s.mu.delivered = host.StartStopwatch()
 	s.mu.status, s.mu.backlog, s.mu.failing = status, r.Backlog, map[bool]bool{false: status.Failing, true: status.Failing && !s.target.Replicates}
 	s.mu.reread, s.inherits = host.StartStopwatch(), !status.Oldest.IsZero() || s.lease.hasExpired
 	return s.hold(ctx)
@@ -133,6 +140,16 @@ func (s *sender) status() Status {
 	defer s.mu.Unlock()
 	s.mu.status.Full = s.target.isFull(s.mu.backlog)
 	return s.mu.status
+}
+
+// noteDelivery records whether the target has taken any event of an attempt.
+func (s *sender) noteDelivery(hasDelivered bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if hasDelivered {
+		s.mu.delivered = host.StartStopwatch()
+	}
+	s.mu.status.Stalled = s.mu.delivered.Elapsed() >= stallTime
 }
 
 // renew writes the status. It fails only if another proxy has taken over.
