@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"apus/impl/swift/replication"
 	"apus/sim/reference"
@@ -71,4 +72,26 @@ func (b *Bucket) Inspect(ctx context.Context, method, key, id string, proxy int)
 		s.Status, s.Tags = tags.Status, tags.withTags().Fields[reference.Value]
 	}
 	return s
+}
+
+// Attributes is what clients can change about a version.
+type Attributes struct {
+	Tags, Mode string
+	Until      time.Time
+	Hold       bool
+}
+
+// Attributes reads those of a key's current version.
+func (b *Bucket) Attributes(ctx context.Context, key string, proxy int) (Attributes, error) {
+	c := b.s3Call(ctx, reference.Get, Delivery{Proxy: proxy})
+	head, tags := c.send(c.request(http.MethodHead, key)), c.send(c.request(http.MethodGet, key).subresource("tagging"))
+	if !head.OK() || !tags.OK() {
+		return Attributes{}, fmt.Errorf("%q gets %v, and its tags %v", key, head.Result, tags.Result)
+	}
+	h := head.header
+	until, _ := time.Parse(time.RFC3339, h.Get("X-Amz-Object-Lock-Retain-Until-Date")) // zero without a retention
+	return Attributes{
+		Tags: tags.withTags().Fields[reference.Value], Mode: h.Get("X-Amz-Object-Lock-Mode"), Until: until,
+		Hold: h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON",
+	}, nil
 }

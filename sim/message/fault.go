@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/client/info"
 	"apus/impl/daemon"
 	"apus/impl/web"
 )
@@ -22,6 +23,8 @@ type Fault struct {
 
 	// Writes counts only the sub-requests that are neither GET nor HEAD.
 	Writes bool
+	// Lookups counts only the lookups of accounts and containers. It needs a fault that acts between filters.
+	Lookups bool
 	// Server, if set, counts only the sub-requests to that kind of storage server.
 	Server daemon.Kind
 	// Method, if set, counts only the sub-requests with that method.
@@ -65,6 +68,9 @@ func (f Fault) String() string {
 	if f.Writes {
 		what = "writing sub-request"
 	}
+	if f.Lookups {
+		what = "lookup"
+	}
 	return strings.TrimSpace(fmt.Sprintf("%s %s %d %s %s%s", f.Server, cmp.Or(f.Method, what), f.Index, where, f.Effect, f.Extent))
 }
 
@@ -77,6 +83,8 @@ func writes(req *web.Request) bool {
 // counts reports whether a sub-request counts towards the index.
 func (f Fault) counts(req *web.Request) bool {
 	switch {
+	case f.Lookups:
+		return info.IsLookup(req)
 	case f.Method != "" && req.Method != f.Method:
 		return false
 	case f.Account != "" && !strings.Contains(req.Path, "/"+f.Account+"/"):

@@ -7,6 +7,7 @@
 //
 //   - A [Fault] fails a chosen sub-request of one client's request.
 //   - [Noise] fails random requests of the daemons.
+//   - [Scheduler.FailLookups] fails random lookups of the proxies' own work.
 //   - A [Race] delays the requests of some clients and of the daemons, and so chooses their order.
 //
 // In a race the scheduler gives the clients priorities, and lowers them at a few random places: in
@@ -15,6 +16,7 @@ package message
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -45,7 +47,8 @@ type Scheduler struct {
 	mu       sync.Mutex
 	requests map[string]*Request // by tag
 	noises   []*Noise
-	races    []*Race // in progress
+	lookups  map[string]*rand.Rand // by the container whose lookups fail
+	races    []*Race               // in progress
 }
 
 // Request is a client's request, with the faults that its sub-requests are to meet.
@@ -236,6 +239,10 @@ const authProbe = "TEST"
 
 func (f filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	r, ofDaemon := f.owner(req.Meta.TxnID)
+	ctx, fails := f.screenLookup(ctx, req)
+	if fails {
+		return Fail.apply(ctx, r, req, f.next)
+	}
 	if ofDaemon || req.Method == authProbe {
 		return f.next.Serve(ctx, req)
 	}

@@ -11,7 +11,7 @@ func eventBugs() []Mutant {
 		foundWith("cases", races, "event-rules-read-once", "a write that is in progress ignores a rule that has been acknowledged", "events/lost",
 			Edit{write, "if info.Strong(w.req, now) {", "if false {"}),
 		foundWith("cases", alone, "event-rejection-removes-row", "an event is removed from the queue although its target has responded with 500", "events/lost",
-			Edit{courier, "\t\tcase err == nil:\n\t\t\tdone", "\t\tcase err == nil || errors.Is(err, target.ErrRejected):\n\t\t\tdone"}),
+			Edit{courier, "\t\tcase o.err == nil:\n", "\t\tcase o.err == nil || errors.Is(o.err, target.ErrRejected):\n"}),
 		foundWith("cases", "events=on cases=races features=expiry", "event-expiry-unreported", "the object-expirer deletes objects without an event", "events/lost",
 			Edit{"impl/object/expirer/remove.go", "{string(notification.Expire)}", "{map[bool]string{true: \"none\"}[notification.Expire != \"\"]}"}),
 		foundWith("cases", requests, "event-token-ignored", "a failed upload is reported because its key has the object of another", "events/phantom",
@@ -26,12 +26,19 @@ func eventBugs() []Mutant {
 			Edit{write, "if err != nil { // a filter of an eventual policy", "if err != nil || true { // a filter of an eventual policy"}),
 		foundWith("cases", alone, "event-targets-take-turns", "a target that hangs keeps the proxy from sending to the others", "events/delayed",
 			Edit{courier, "\tfor i, err := range c.to.Send(ctx, messages) {\n", "\tturn := c.Service.queue(\"turn\").added\n\tselect {\n\tcase turn <- struct{}{}:\n" +
-				"\tcase <-ctx.Done():\n\t\treturn nil, nil, ctx.Err()\n\t}\n\tdefer func() { <-turn }()\n\tresults := c.to.Send(ctx, messages)\n" +
-				"\tfor slices.ContainsFunc(results, func(err error) bool { return err != nil }) && host.Sleep(ctx, time.Second) == nil {\n" +
+				"\tcase <-ctx.Done():\n\t\treturn nil\n\t}\n\tdefer func() { <-turn }()\n\tresults := c.to.Send(ctx, messages)\n" +
+				"\tfor slices.ContainsFunc(results, func(err error) bool { return target.Await(err) != nil }) && host.Sleep(ctx, time.Second) == nil {\n" +
 				"\t\tresults = c.to.Send(ctx, messages)\n\t}\n\tfor i, err := range results {\n"}),
 		foundWith("cases", alone, "event-doubt-never-ends", "the open row of a failed write stays in its queue for good", "events/delayed",
 			Edit{doubt, "if !final && d.Complete < completeLooks {", "if !final {"}),
 		foundWith("cases", alone, "event-connections-kept", "a proxy keeps its connections to a webhook after the queue has become idle", "no leak",
 			Edit{sender, "func() { first.to.Close(); second.to.Close() }", "func() {}"}),
+		foundBy("default", "event-link-after-failed-lookup", "after a failed lookup of a bucket, a read gets the link to a version, and that gives an event", "events/phantom",
+			Edit{versioningDir + "versioning.go", "(writes || mayReadVersion(client))", "(writes || client.Query().Get(\"version-id\") != \"\")"},
+			Edit{versioningDir + "read.go", "if !isVersion && !isLink {", "if !isVersion && (isLink || true) {"}),
+		foundBy("default", "event-lease-stays-out-of-reach", "a proxy that cannot reach a target keeps its lease, although others can", "events/delayed",
+			Edit{dir + "takeover.go", "if !status.invites() || s.target.Removed {", "if true {"}),
+		foundWith("cases", races, "event-waits-for-hung-one", "a webhook that hangs on one event gets the others 30 seconds late", "events/delayed",
+			Edit{"impl/client/target/webhook.go", "patience = 500 * time.Millisecond", "patience = time.Hour"}),
 	}
 }

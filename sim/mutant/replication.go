@@ -13,7 +13,7 @@ func replicationBugs() []Mutant {
 		foundWith("cases", "replication=on cases=requests consistency=strong", "replication-without-open-row", "a write that takes effect and is not acknowledged is not replicated", "replication/differs",
 			Edit{write, "for i := range w.copies {", "for i := range w.copies[:0] {"}),
 		foundWith("cases", "replication=on cases=races consistency=strong features=versioning,tags", "replication-tags-not-updated", "a change of a version's tags is not replicated", "replication/differs",
-			Edit{attempt, "return isFinal, pair.Update(ctx, wanted[0], t.Attribute)", "return isFinal, nil"}),
+			Edit{attempt, "return isFinal, pair.Update(ctx, wanted[0], t.Attribute, !t.Open)", "return isFinal, nil"}),
 		foundWith("cases", alone, "replication-order-ignored", "a store with its own IDs gets the waiting versions of a key newest first", "replication/differs",
 			Edit{attempt, "\tfor i, t := range tasks {\n", "\tslices.Reverse(tasks)\n\tfor i, t := range tasks {\n"},
 			Edit{order, "copies, outOfOrder := plan(candidates, t)", "copies, outOfOrder := wanted, t.markers < 0"}),
@@ -22,5 +22,9 @@ func replicationBugs() []Mutant {
 			Edit{write, "p.Kind == copyMarker && !isMarker(resp.Header)", "p.Kind == copyMarker && p.Version == \"\" && !isMarker(resp.Header)"},
 			Edit{attempt, "\tcase err != nil || len(wanted) == 0:\n", "\tcase err == nil && len(wanted) == 0 && t.Kind == copyMarker && t.Version != \"\":\n" +
 				"\t\treturn isFinal, pair.To.Delete(ctx, s3.Version{Key: t.Key}, nil)\n\tcase err != nil || len(wanted) == 0:\n"}),
+		foundWith("cases", "replication=on cases=races", "replication-lease-stays-out-of-reach", "a proxy that cannot reach the second site keeps its lease, although others can",
+			"replication/differs", Edit{dir + "lane.go", "l.isUnreachable = true", "l.isUnreachable = false"}),
+		foundBy("default", "replication-changes-without-history", "two sites that change the tags or the legal hold of a version overwrite each other", "replication/lost",
+			Edit{"impl/middleware/s3api/replication_history.go", "if !isReplica && !c.recordsChanges(object, bucket) {", "if true {"}),
 	}
 }

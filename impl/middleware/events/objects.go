@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/middleware/versionedwrites/archive"
@@ -66,6 +67,10 @@ func (k *keyReader) head(ctx context.Context, version string) (object, error) {
 	isGone := resp.Status == http.StatusNotFound || resp.Status == http.StatusBadRequest && version != "" // the bucket has no versions any more
 	if k.incomplete = k.incomplete || resp.Header[info.Incomplete] != nil; !resp.OK() && !isGone {
 		return object{}, rows.Unexpected(req, resp)
+	}
+	linksTo := resp.Header.Get("X-Symlink-Target")
+	if err := assert.Check(!strings.HasPrefix(swift.Unquote(linksTo), swift.Reserved), "the versioning filter has translated a link", linksTo); err != nil {
+		return object{}, err
 	}
 	return object{resp.OK(), metaupdate.DataTimestamp(resp.Header), resp.Header, resp.ContentLength}, nil
 }

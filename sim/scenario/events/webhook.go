@@ -66,6 +66,15 @@ type Webhook struct {
 	server *http.Server // nil while it refuses connections
 	mu     sync.Mutex
 	fault  Fault
+	// hangsIn is the bucket on whose next event the webhook hangs, or "".
+	hangsIn string
+}
+
+// HangOnce makes the webhook hang on the next event of a bucket, whatever it does with others.
+func (h *Webhook) HangOnce(bucket string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.hangsIn = bucket
 }
 
 // Set starts the webhook if necessary, and changes its fault. Requests that hang already go on doing so.
@@ -103,13 +112,16 @@ func (h *Webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil { // the proxy has been killed
 		return
 	}
+	e, err := parse(body)
 	h.mu.Lock()
 	fault := h.fault
 	if (fault == Rejects || fault == LosesResponses) && h.Rand.IntN(3) == 0 {
 		fault = ""
 	}
+	if err == nil && e.Bucket == h.hangsIn {
+		fault, h.hangsIn = Hangs, ""
+	}
 	h.mu.Unlock()
-	e, err := parse(body)
 	e.Target, e.At, e.Taken = h.Name, h.Now(), fault == "" || fault == LosesResponses
 	switch h.Receive(e, err); fault {
 	case Unavailable, Refuses:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"apus/impl/swift/notification"
 	ref "apus/sim/reference"
@@ -197,6 +198,19 @@ func (h *History) Lost(target string) error {
 			if due && !slices.ContainsFunc(h.taken(r, w.Key), func(e Event) bool { return e.Tag == w.tag && h.mismatch(e, w) == "" }) {
 				return fmt.Errorf("%v has given no event %v for the rule %v", w, names, r)
 			}
+		}
+	}
+	return nil
+}
+
+// Late returns an error if a target was first sent the event of an acknowledged write more than some time after that.
+func (h *History) Late(target string, limit time.Duration) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, w := range h.writes {
+		i := slices.IndexFunc(h.events, func(e Event) bool { return e.Target == target && e.Tag == w.tag && e.Key == w.Key })
+		if i >= 0 && w.acknowledged() && h.events[i].At.Sub(w.End) > limit {
+			return fmt.Errorf("%s was sent %v only %v after %v", target, h.events[i], h.events[i].At.Sub(w.End), w)
 		}
 	}
 	return nil

@@ -141,6 +141,7 @@ func (r *run) runCases(ctx context.Context) error {
 			return err
 		}
 	}
+	r.runTwoWay(ctx)
 	switch r.drainQueues(ctx); {
 	case r.failed():
 	case r.fuzzes:
@@ -291,9 +292,9 @@ func (r *run) drawCase(ctx context.Context, n int, name, kind string) *smallCase
 		c.drawMistakes()
 	}
 	if s := c.subscription; s != nil {
-		aimAtQueues(s.rng, c.rounds, s.Selecting)
+		aimAtQueues(s.rng, c.rounds, kind == requestCases, s.Selecting)
 	} else if s := c.replicated; s != nil {
-		aimAtQueues(s.rng, c.rounds, func(string) int { return 1 })
+		aimAtQueues(s.rng, c.rounds, kind == requestCases, func(string) int { return 1 })
 	}
 	return c
 }

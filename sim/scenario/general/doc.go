@@ -34,10 +34,12 @@
 //   - outages, in long runs: nodes, absence (one long outage), blackouts (of all nodes), or space
 //     (full disks).
 //   - health, mistakes, fuzz, s3_acl, encryption, read_only: on or off.
-//   - events, in small cases: on (every bucket gets rules for event notifications) or off. By default one seed in 20 has
-//     two webhooks, of which one fails, and half of its buckets get rules (subscriptions.go, targets.go).
+//   - events, in small cases: on (every bucket gets rules for event notifications) or off. By default one seed in 12 has
+//     two webhooks, and half of its buckets get rules (subscriptions.go, targets.go). One webhook fails in many ways. The other
+//     may hang on one event, or be out of one proxy's reach. The proxies' own lookups of these buckets may fail between two filters.
 //   - replication, in small cases: on (the run has a second site and fewer cases, whose buckets get versioning and a rule
-//     unless the option features rules that out) or off. By default it is on for one seed in 20 (replication.go).
+//     unless the option features rules that out) or off. By default it is on for one seed in 12 (replication.go). In the end,
+//     both sites change the versions of a bucket that they replicate to each other (two_way.go).
 //   - subject, in the mode backend: objects, fragments, updates, rows, containers, shards,
 //     misplaced, sync, or synced-shards.
 //   - rings, in the mode backend: same, changed, conflicting, or increased.
@@ -147,7 +149,8 @@
 //   - events/final: In a strong policy, a key's events in the order of their sequencers do not lead to its listed versions
 //     within three minutes, or two acknowledged writes have their sequencers in the wrong order. Two deletions of versions have no
 //     order unless the key's timestamp has changed between them.
-//   - events/delayed: A working target waits more than a minute in a healthy cluster, or a queue is not empty in the end.
+//   - events/delayed: A working target waits more than a minute in a healthy cluster, also if one proxy cannot reach it. Or it
+//     waits more than 15 seconds although only its response to another event is missing, or a queue is not empty in the end.
 //   - managed/…, iam/…, replication/…: See the packages managed, iam and replication.
 //   - no leak/unread: A pooled connection has an unread response.
 //

@@ -120,6 +120,7 @@ func (r *run) runManaged(ctx context.Context) error {
 		err = r.runManagedCase(ctx, n+1, toolCases)
 	}
 	if err == nil {
+		r.runTwoWay(ctx)
 		r.drainQueues(ctx)
 	}
 	return err

@@ -55,7 +55,7 @@ type replicated struct {
 // readReplicationOption decides whether a run of small cases has a second site.
 func (r *run) readReplicationOption() error {
 	value := "off"
-	if !r.fuzzes && !r.watchesHealth && !r.onlyIAM() && r.world.Stratified("replication", 20) == 0 {
+	if !r.fuzzes && !r.watchesHealth && !r.onlyIAM() && r.world.Stratified("replication", 12) == 0 {
 		value = "on"
 	}
 	err := r.choice(ReplicationOption, &value, "on", "off")
@@ -72,7 +72,7 @@ func (r *run) readReplicationOption() error {
 func (r *run) startSite(ctx context.Context) (err error) {
 	if r.site == nil {
 		return nil
-	} else if r.site.Site, err = replication.StartSite(ctx, r.world, r.cluster); err != nil {
+	} else if r.site.Site, err = replication.StartSite(ctx, r.world, r.cluster, r.endpoint); err != nil {
 		return err
 	}
 	r.baseline.Count += len(r.endpoint.Proxies) // a sender in each
@@ -125,6 +125,7 @@ func (b *bucket) addReplication(ctx context.Context, stream string, isStrong boo
 	s.Strong, s.KeepsIDs, s.Skew, s.Expires = isStrong, rng.IntN(2) == 0, r.model.Skew+clockStep, b.generator != nil && b.generator.has(lifecycle)
 	s.From, s.To = b.Bucket, r.site.Endpoint.Bucket(b.Name, map[bool]string{true: "gold", false: "silver"}[s.KeepsIDs])
 	b.replicated, r.site.buckets, r.targets.atRest = s, append(r.site.buckets, s), false
+	b.failLookups(rng)
 	ctx, cancel := context.WithCancel(ctx)
 	s.stop = func() { cancel(); s.sampler.Wait() }
 	s.sampler.Go(func() { s.sample(ctx) })
@@ -230,6 +231,7 @@ func (s *replicated) checkCopies(ctx context.Context) {
 	}
 	b, r := s.bucket, s.bucket.run
 	r.setSiteFault(ctx, "")
+	b.restoreLookups()
 	s.stop()
 	isInexact := b.excused || b.unchecked && !s.Strong // an object may lack its row
 	if s.Applies().IsZero() || s.ended.Load() || isInexact {

@@ -14,7 +14,7 @@ func messageFaults(mode string) (faults []message.Fault) {
 	if mode == calm {
 		return nil
 	}
-	faults = append(filterFaults(), message.Fault{Effect: message.Fail, Extent: message.Rest})
+	faults = append(filterFaults(), message.Fault{Effect: message.Fail, Extent: message.Rest}, message.Fault{Effect: message.Fail, Lookups: true})
 	for _, e := range []message.Effect{message.FailAfter, message.FailAfter, message.Disconnect, message.Kill} {
 		faults = append(faults, message.Fault{Effect: e})
 	}
@@ -138,6 +138,10 @@ func subRequests(k reference.Kind, versioned bool) int {
 
 // aim returns a fault at a sub-request that an operation is likely to have.
 func (g *generator) aim(f message.Fault, k reference.Kind) message.Fault {
+	if f.Lookups { // after each that fails, the next filter looks up the account or the container again
+		f.Index = g.rng.IntN(3)
+		return f
+	}
 	n := subRequests(k, g.state.Versioning != "")
 	if k == reference.DeleteBucket && g.cfg.Strong { // it has a record
 		n *= 2

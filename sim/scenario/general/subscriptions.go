@@ -25,6 +25,9 @@ type subscription struct {
 	rng    *rand.Rand
 	// wanted is the number of rules that the bucket should have by now. It gets the others during the round of writes that follows wait more.
 	wanted, wait int
+	// begun is when the bucket's case has begun, and isCutOff reports that a proxy has not been able to reach a target since.
+	begun    time.Duration
+	isCutOff bool
 }
 
 // subscribe decides whether a new bucket gets rules, and how the unreliable target fails from now on.
@@ -36,7 +39,7 @@ func (b *bucket) subscribe(stream string, isStrong bool) {
 	} else if r.forgotten.Load() || rng.IntN(r.targets.oneIn) > 0 || !r.world.Part("notification rules in "+b.Name) {
 		return
 	}
-	s := &subscription{bucket: b, rng: rng, wait: rng.IntN(4)}
+	s := &subscription{bucket: b, rng: rng, wait: rng.IntN(4), begun: r.world.Now()}
 	s.Strong, s.CacheTime, s.Rules = isStrong, cacheTime, drawRules(rng)
 	s.wanted = pick(rng, len(s.Rules), len(s.Rules), rng.IntN(len(s.Rules)))
 	b.subscription, r.targets.atRest = s, false
@@ -47,7 +50,34 @@ func (b *bucket) subscribe(stream string, isStrong bool) {
 	if f := pick(rng, append(events.Faults(), "")...); r.world.Part(fmt.Sprintf("the target %s %s in %s", unreliable, f, b.Name)) {
 		r.setTargetFault(f)
 	}
+	s.disturbReliable()
+	b.failLookups(rng)
 }
+
+// disturbReliable draws a fault that the reliable target's other events must not suffer from. It lasts until checkDelay has ended.
+func (s *subscription) disturbReliable() {
+	b, r, hook := s.bucket, s.bucket.run, s.bucket.run.targets.hooks[0]
+	switch s.rng.IntN(4) {
+	case 0:
+		if r.world.Part(fmt.Sprintf("the target %s hangs on one event in %s", reliable, b.Name)) {
+			hook.HangOnce(b.Name)
+			r.world.Mark("events: a target hangs on one event")
+		}
+	case 1, 2:
+		s.isCutOff = r.cutOffProxy(s.rng, hook.Addr, fmt.Sprintf("the target %s in %s", reliable, b.Name))
+	}
+}
+
+// failLookups may let the lookups of the bucket fail that the proxies make for its events and its replication, until restoreLookups.
+func (b *bucket) failLookups(rng *rand.Rand) {
+	r := b.run
+	if rng.IntN(3) > 0 && r.world.Part("the proxies' own lookups fail in "+b.Name) {
+		r.scheduler.FailLookups(b.Name, r.world.Stream("lookups of "+b.Name))
+		r.world.Mark("the proxies' own lookups of a bucket fail")
+	}
+}
+
+func (b *bucket) restoreLookups() { b.run.scheduler.FailLookups(b.Name, nil) }
 
 // drawRules draws one or two rules. Only those with MinIO's shape may overlap.
 func drawRules(rng *rand.Rand) []*events.Rule {
@@ -141,11 +171,17 @@ func changesObjects(rd round) bool {
 	return len(writes) > 0 && !slices.ContainsFunc(writes, func(s *step) bool { return s.Key == "" && s.Kind != ref.DeleteMany })
 }
 
-// aimAtQueues moves the faults of some writes to their rows in the queues, whose number for a key selecting returns.
-func aimAtQueues(rng *rand.Rand, rounds []round, selecting func(key string) int) {
-	for _, w := range writesIn(rounds) {
+// aimAtQueues moves the faults of some writes to their rows in the queues, whose number for a key selecting returns. If mayAdd is set,
+// it also gives the last write a fault, because no later one hides what that has left.
+func aimAtQueues(rng *rand.Rand, rounds []round, mayAdd bool, selecting func(key string) int) {
+	writes := writesIn(rounds)
+	for i, w := range writes {
 		queues := selecting(w.Key) // a write stores its open row in each, and then its event
-		if queues > 0 && w.Key != "" && w.hasFault() && !w.retried && rng.IntN(2) == 0 {
+		isCandidate := w.hasFault() || mayAdd && i == len(writes)-1
+		if queues == 0 || w.Key == "" || w.retried {
+			continue
+		}
+		if isCandidate && rng.IntN(2) == 0 {
 			w.removeFaults()
 			w.faults = []message.Fault{{
 				Server: daemon.ContainerServer, Account: swift.EventsAccount, Index: pick(rng, 0, queues, queues, queues), Extent: pick(rng, message.Repeats, message.Rest),

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/driver"
+	simnet "apus/sim/net"
 	ref "apus/sim/reference"
 	"apus/sim/scenario/events"
 )
@@ -18,13 +21,15 @@ import (
 // EventsOption, if "on", gives every bucket of small cases rules for event notifications.
 const EventsOption = "events"
 
-// The names of the targets. Only the second has faults.
+// The names of the targets. The first takes every event that reaches it, at the latest when it is repeated.
 const reliable, unreliable = "reliable", "unreliable"
 
 const (
 	// deliveryTime is how long a queued event may take in a healthy cluster. A proxy pauses for up to 30 seconds after a failure
 	// or waits as long for a target that hangs. If it has been killed, another needs 10 to notice the queue, and 15 for the lease.
 	deliveryTime = time.Minute
+	// promptTime is how long an event may take if nothing fails but the target's response to another. That would take 30 seconds.
+	promptTime = 15 * time.Second
 	// doubtTime is how long the event of a write that was not acknowledged may take. Its key is read every two minutes.
 	doubtTime = 2*time.Minute + deliveryTime
 	// drainTime is how long the row of such a write may stay. It takes six reads that reach all primaries.
@@ -50,7 +55,7 @@ type targets struct {
 // readEventsOption decides whether a run of small cases has targets. Proxies poll their queues, so such a run costs up to three times as much.
 func (r *run) readEventsOption() error {
 	value := "off"
-	if !r.fuzzes && !r.watchesHealth && !r.onlyIAM() && r.world.Stratified("events", 20) == 0 {
+	if !r.fuzzes && !r.watchesHealth && !r.onlyIAM() && r.world.Stratified("events", 12) == 0 {
 		value = "drawn"
 	}
 	err := r.choice(EventsOption, &value, "on", "off")
@@ -128,8 +133,55 @@ func (r *run) repairTargets(ctx context.Context) {
 	if r.targets.hooks != nil {
 		r.setTargetFault("")
 	}
+	r.reconnectProxy()
+	for _, s := range r.subscriptions() {
+		s.bucket.restoreLookups()
+	}
 	if r.site != nil {
 		r.setSiteFault(ctx, "")
+		for _, s := range r.site.buckets {
+			s.bucket.restoreLookups()
+		}
+	}
+}
+
+// cutOffRule names the fault of the network that cutOffProxy sets.
+const cutOffRule = "a proxy cannot reach a target"
+
+// proxyIPs returns the addresses of the machines whose proxies serve.
+func (r *run) proxyIPs() (ips []string) {
+	if r.operator != nil {
+		return r.operator.ServingIPs()
+	}
+	for _, addr := range r.endpoint.Proxies {
+		ips = append(ips, netip.MustParseAddrPort(addr).Addr().String())
+	}
+	return ips
+}
+
+// cutOffProxy keeps one of several proxies from connecting to an address, until reconnectProxy. It reports whether it has.
+func (r *run) cutOffProxy(rng *rand.Rand, addr, what string) bool {
+	ips := r.proxyIPs()
+	if len(ips) < 2 {
+		return false
+	}
+	to := netip.MustParseAddrPort(addr)
+	rule := simnet.Rule{Kind: pick(rng, simnet.Refuse, simnet.Blackhole), From: pick(rng, ips...), To: to.Addr().String(), Port: int(to.Port())}
+	if !r.world.Part("one proxy cannot reach " + what) {
+		return false
+	}
+	r.note("%s cannot reach %s (%s)", rule.From, what, rule.Kind)
+	r.cluster.Network().SetRule(cutOffRule, rule)
+	r.world.Mark("one proxy cannot reach a target")
+	return true
+}
+
+func (r *run) reconnectProxy() { r.cluster.Network().ClearRule(cutOffRule) }
+
+// reconnectLastProxy ends the fault of cutOffProxy if the operator has left no other proxy.
+func (r *run) reconnectLastProxy() {
+	if len(r.proxyIPs()) < 2 {
+		r.reconnectProxy()
 	}
 }
 
@@ -150,23 +202,39 @@ func (s *subscription) checkDelay() {
 		return
 	}
 	r := s.bucket.run
+	defer r.reconnectProxy()
 	begun := r.world.Now()
 	excused := func() bool { return r.outages.health(begun) != ref.Healthy || r.outages.mayHaveLostData() }
 	lost := func() error {
-		if excused() {
+		if r.reconnectLastProxy(); excused() {
 			return nil
 		}
 		return s.Lost(reliable)
 	}
 	late := r.await(deliveryTime, time.Second, lost)
 	if late == nil {
+		s.checkPromptness()
 		return
 	}
 	r.setTargetFault("")
+	r.reconnectProxy()
 	if err := r.await(doubtTime, time.Second, lost); err != nil {
 		s.bucket.violate("events/lost", "%v", err)
 	} else {
 		s.bucket.violate("events/delayed", "after %v in a healthy cluster, %v", deliveryTime, late)
+	}
+}
+
+// checkPromptness reports an event that the reliable target was sent late, although no proxy and no node has had a fault.
+func (s *subscription) checkPromptness() {
+	b, r := s.bucket, s.bucket.run
+	isCalm := r.deployment == manual && r.mode == calm && b.generator != nil
+	if !isCalm || s.isCutOff || r.outages.health(s.begun-deliveryTime) != ref.Healthy {
+		return
+	}
+	r.report.Checks++
+	if err := s.Late(reliable, promptTime); err != nil {
+		b.violate("events/delayed", "%v", err)
 	}
 }
 
@@ -177,6 +245,7 @@ func (s *subscription) checkEvents(ctx context.Context) {
 	}
 	b, name := s.bucket, ""
 	b.run.setTargetFault("")
+	b.restoreLookups()
 	err := b.run.await(doubtTime, 5*time.Second, func() (err error) {
 		if name, err = "events/lost", cmp.Or(s.Lost(reliable), s.Lost(unreliable)); err == nil {
 			name, err = s.compareListing(ctx)

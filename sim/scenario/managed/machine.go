@@ -187,6 +187,16 @@ func (o *Operator) Dial(ctx context.Context, from host.Net, port string) (net.Co
 	return nil, ctx.Err()
 }
 
+// ServingIPs returns the addresses of the machines that the load balancer uses.
+func (o *Operator) ServingIPs() (ips []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, m := range o.selected(func(m *machine) bool { return m.serving && !m.down }) {
+		ips = append(ips, m.ip)
+	}
+	return ips
+}
+
 func (o *Operator) choose() *machine {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -16,6 +16,8 @@ import (
 type Rule struct {
 	Prefix            string
 	Markers, Existing bool
+	// Modifications also replicates the changes of replicas.
+	Modifications bool
 }
 
 // Document returns the configuration that replicates to a bucket of a target.
@@ -23,7 +25,9 @@ func (r Rule) Document(target, bucket string) string {
 	status := map[bool]string{true: "<Status>Enabled</Status>", false: "<Status>Disabled</Status>"}
 	return fmt.Sprintf("<ReplicationConfiguration><Role>arn:aws:iam::test:role/%s</Role><Rule>%s<Filter><Prefix>%s</Prefix></Filter>"+
 		"<Destination><Bucket>arn:aws:s3:::%s</Bucket></Destination><DeleteMarkerReplication>%s</DeleteMarkerReplication>"+
-		"<ExistingObjectReplication>%s</ExistingObjectReplication></Rule></ReplicationConfiguration>", target, status[true], r.Prefix, bucket, status[r.Markers], status[r.Existing])
+		"<SourceSelectionCriteria><ReplicaModifications>%s</ReplicaModifications></SourceSelectionCriteria>"+
+		"<ExistingObjectReplication>%s</ExistingObjectReplication></Rule></ReplicationConfiguration>",
+		target, status[true], r.Prefix, bucket, status[r.Markers], status[r.Modifications], status[r.Existing])
 }
 
 // Pair is a bucket and its destination, with the writes of the clients. Its checks must not overlap each other.

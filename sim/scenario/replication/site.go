@@ -6,14 +6,18 @@
 //     its acknowledgement is complete, or its status is COMPLETED.
 //   - replication/differs: After the repair, the backlog does not drain, or a selected version is missing at the destination, out of order,
 //     or has another content, metadata, tags or legal hold. Or the destination has a key outside the rule.
+//   - replication/diverged: Two sites that replicate to each other differ in the tags, the retention or the legal hold of a version.
+//   - replication/lost: They agree on tags that neither has written last, or have lost a retention or a legal hold that no client has
+//     knowingly released.
 //   - replication/deleted: A version has disappeared from the destination, or that has a delete marker which the source never had.
 //
 // # What is not checked
 //
 //   - Buckets with suspended versioning, large objects of the Swift API or symlinks get no rule. A bucket has one rule without tags,
-//     which never changes. The second site does not replicate back, and no run fails over.
+//     which never changes. No run fails over.
+//   - Only one bucket is replicated both ways (two_way.go). Its clients shorten no retention, and meet no faults of the first site's nodes.
 //   - No lifecycle pass meets a version that is pending.
-//   - Retentions are not compared, nor the metadata of a key that has had a Swift POST.
+//   - In other buckets, retentions are not compared, nor the metadata of a key that has had a Swift POST.
 //   - In a destination with its own IDs, only a key's newest delete marker is compared.
 //   - In an eventual policy, a write that was not acknowledged need not be replicated.
 package replication
@@ -28,6 +32,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"apus/faults/plan"
@@ -66,6 +71,12 @@ type Site struct {
 	Endpoint *driver.Endpoint
 	Addr     string
 
+	// first is the other site. returnGateway passes this site's requests on to it, and listens at returnAddr.
+	first         *driver.Endpoint
+	returnGateway *http.Server
+	returnAddr    string
+	returnIsDown  atomic.Bool
+
 	cluster  *cluster.Cluster
 	gateway  *http.Server
 	requests sync.WaitGroup // that the gateway serves
@@ -78,15 +89,16 @@ type Site struct {
 	err   error
 }
 
-// StartSite starts the second site beside a cluster. It has the clock of that cluster's clients.
-func StartSite(ctx context.Context, w *engine.World, beside *cluster.Cluster) (_ *Site, err error) {
-	s, clock := &Site{rng: w.Stream("second site")}, beside.Host(0).Clock
+// StartSite starts the second site beside a cluster, whose clients use first. It has their clock.
+func StartSite(ctx context.Context, w *engine.World, beside *cluster.Cluster, first *driver.Endpoint) (_ *Site, err error) {
+	s, clock := &Site{first: first, rng: w.Stream("second site")}, beside.Host(0).Clock
 	s.cluster, err = cluster.New(w, cluster.Config{
 		Beside: beside, Nodes: 1, Replicas: 1, Clients: 2, UpdaterInterval: 15 * time.Second,
 		Clocks: func(string, host.Clock) host.Clock { return clock },
 		Tune: func(l *layout.Cluster) {
 			layout.AllInOne{Nodes: 1, Strong: true}.Configure(l)
 			l.Default, l.Policies, l.PartPower, l.Daemons = []string{"log_level = WARNING"}, l.Policies[:2], 1, nil
+			l.IAMSecret = l.FernetKey
 		},
 	})
 	if err != nil {
@@ -104,7 +116,52 @@ func StartSite(ctx context.Context, w *engine.World, beside *cluster.Cluster) (_
 	}
 	s.Addr, s.gateway = ln.Addr().String(), &http.Server{Handler: s}
 	go func() { _ = s.gateway.Serve(ln) }() // Close ends it
+	back, err := s.cluster.Client(1).Listen(":9001")
+	if err != nil {
+		return nil, err
+	}
+	s.returnAddr, s.returnGateway = back.Addr().String(), &http.Server{Handler: http.HandlerFunc(s.serveReturn)}
+	go func() { _ = s.returnGateway.Serve(back) }() // likewise
 	return s, s.cluster.Start(ctx)
+}
+
+// SetReturnLink decides whether the second site's requests reach the first, or get 503.
+func (s *Site) SetReturnLink(works bool) { s.returnIsDown.Store(!works) }
+
+func (s *Site) serveReturn(w http.ResponseWriter, r *http.Request) {
+	s.requests.Add(1)
+	defer s.requests.Done()
+	out := redirected(r, s.first)
+	if s.returnIsDown.Load() {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return
+	}
+	resp, body, err := forward(out, s.first)
+	if err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	respond(w, resp, body)
+}
+
+// redirected reads a request to a gateway, and returns the same for a site.
+func redirected(r *http.Request, to *driver.Endpoint) *http.Request {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	out := r.Clone(context.WithoutCancel(r.Context()))
+	out.Header.Del("Expect")
+	out.RequestURI, out.URL.Scheme, out.URL.Host, out.Body = "", "http", to.Proxies[0], http.NoBody
+	if len(body) > 0 {
+		out.Body = io.NopCloser(bytes.NewReader(body))
+	}
+	return out
+}
+
+func respond(w http.ResponseWriter, resp *http.Response, body []byte) {
+	maps.Copy(w.Header(), resp.Header)
+	w.WriteHeader(resp.StatusCode)
+	_, _ = w.Write(body) // the source repeats the request
 }
 
 // Set replaces the fault. Requests that hang already go on doing so.
@@ -123,7 +180,7 @@ func (s *Site) Set(ctx context.Context, f Fault) (err error) {
 
 // Close stops the gateway, and returns the cluster for its shutdown.
 func (s *Site) Close() (*cluster.Cluster, error) {
-	err := s.gateway.Close()
+	err := errors.Join(s.gateway.Close(), s.returnGateway.Close())
 	s.requests.Wait()
 	return s.cluster, errors.Join(err, s.err)
 }
@@ -152,16 +209,7 @@ func (s *Site) draw(r *http.Request) (Fault, time.Duration) {
 func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.requests.Add(1)
 	defer s.requests.Done()
-	body, err := io.ReadAll(r.Body)
-	if err != nil {
-		panic(http.ErrAbortHandler)
-	}
-	out := r.Clone(context.WithoutCancel(r.Context()))
-	out.Header.Del("Expect")
-	out.RequestURI, out.URL.Scheme, out.URL.Host, out.Body = "", "http", s.Endpoint.Proxies[0], http.NoBody
-	if len(body) > 0 {
-		out.Body = io.NopCloser(bytes.NewReader(body))
-	}
+	out := redirected(r, s.Endpoint)
 	fault, n := s.draw(r)
 	switch fault {
 	case Unavailable, FailsWrites:
@@ -171,22 +219,20 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = host.Sleep(r.Context(), time.Minute) // a proxy that has lost power never gives up
 		panic(http.ErrAbortHandler)
 	case DelaysWrites:
-		s.requests.Go(func() { time.Sleep(n * time.Second / 5); _, _, _ = s.forward(out) }) // nobody waits for the response
+		s.requests.Go(func() { time.Sleep(n * time.Second / 5); _, _, _ = forward(out, s.Endpoint) }) // nobody waits for the response
 		panic(http.ErrAbortHandler)
 	case Killed, LosesPower, Pauses:
 		s.requests.Go(func() { time.Sleep(n * 100 * time.Microsecond); s.stopFor(out.Context(), fault, (1+n)*time.Second/2) })
 	}
-	resp, body, err := s.forward(out)
+	resp, body, err := forward(out, s.Endpoint)
 	if err != nil || fault == LosesResponses {
 		panic(http.ErrAbortHandler)
 	}
-	maps.Copy(w.Header(), resp.Header)
-	w.WriteHeader(resp.StatusCode)
-	_, _ = w.Write(body) // the source repeats the request
+	respond(w, resp, body)
 }
 
-func (s *Site) forward(req *http.Request) (*http.Response, []byte, error) {
-	resp, err := s.Endpoint.Client.Do(req)
+func forward(req *http.Request, to *driver.Endpoint) (*http.Response, []byte, error) {
+	resp, err := to.Client.Do(req)
 	if err != nil {
 		return nil, nil, err
 	}
