@@ -38,7 +38,7 @@ type change struct {
 	isUnheard bool
 }
 
-var twoWayKeys = []string{"a", "b", "c"}
+var twoWayKeys = []string{"a", "b", "c", "d", "e"}
 
 // NewTwoWay returns a pair of buckets that do not exist yet. The second is that of the Site.
 func NewTwoWay(first, second *driver.Bucket) *TwoWay {
@@ -80,14 +80,20 @@ func (t *TwoWay) Upload(ctx context.Context, rng *rand.Rand) error {
 // Change lets a client at each site change some attributes. isPartitioned reports that neither site hears of the other meanwhile.
 func (t *TwoWay) Change(ctx context.Context, rng *rand.Rand, isPartitioned bool) {
 	var clients sync.WaitGroup
-	for site, b := range t.sites {
-		var ops []ref.Op
-		for range 4 + rng.IntN(8) {
-			ops = append(ops, t.draw(rng))
+	var scripts [2][]ref.Op
+	for range 8 + rng.IntN(8) {
+		key := twoWayKeys[rng.IntN(len(twoWayKeys))]
+		kind := []ref.Kind{ref.PutTags, ref.PutTags, ref.PutRetention, ref.PutHold, ref.PutHold, ref.PutHold}[rng.IntN(6)]
+		for site := range scripts {
+			if rng.IntN(6) > 0 { // mostly both sites change the same attribute
+				scripts[site] = append(scripts[site], t.draw(rng, key, kind))
+			}
 		}
+	}
+	for site, b := range t.sites {
 		pause, proxy := time.Duration(1+rng.IntN(300))*time.Millisecond, rng.IntN(2)
 		clients.Go(func() {
-			for _, op := range ops {
+			for _, op := range scripts[site] {
 				rec := b.Do(ctx, op, driver.Delivery{Proxy: proxy})[0]
 				t.mu.Lock()
 				t.changes = append(t.changes, change{rec, site, isPartitioned})
@@ -99,19 +105,19 @@ func (t *TwoWay) Change(ctx context.Context, rng *rand.Rand, isPartitioned bool)
 	clients.Wait()
 }
 
-func (t *TwoWay) draw(rng *rand.Rand) ref.Op {
+func (t *TwoWay) draw(rng *rand.Rand, key string, kind ref.Kind) ref.Op {
 	t.steps++
-	op := ref.Op{Step: t.steps, Key: twoWayKeys[rng.IntN(len(twoWayKeys))]}
-	switch rng.IntN(6) {
-	case 0, 1:
-		op.Kind, op.Tagged = ref.PutTags, rng.IntN(4) > 0
-	case 2:
-		op.Kind, op.Mode, op.RetainFor = ref.PutRetention, ref.Governance, time.Duration(10+t.steps+rng.IntN(20))*24*time.Hour
+	op := ref.Op{Step: t.steps, Key: key, Kind: kind}
+	switch kind {
+	case ref.PutTags:
+		op.Tagged = rng.IntN(4) > 0
+	case ref.PutRetention:
+		op.Mode, op.RetainFor = ref.Governance, time.Duration(10+t.steps+rng.IntN(20))*24*time.Hour
 		if rng.IntN(3) == 0 { // a site refuses it if the version has a retention in the other mode
 			op.Mode = ref.Compliance
 		}
 	default:
-		op.Kind, op.Hold = ref.PutHold, rng.IntN(2) == 0
+		op.Hold = rng.IntN(2) == 0
 	}
 	return op
 }
