@@ -292,7 +292,7 @@ func (r *run) drawCase(ctx context.Context, n int, name, kind string) *smallCase
 		c.drawMistakes()
 	}
 	if s := c.subscription; s != nil {
-		aimAtQueues(s.rng, c.rounds, kind == requestCases, s.Selecting)
+		aimAtQueues(s.rng, c.rounds, kind == requestCases || kind == nodeCases, s.Selecting)
 	} else if s := c.replicated; s != nil {
 		aimAtQueues(s.rng, c.rounds, kind == requestCases, func(string) int { return 1 })
 	}

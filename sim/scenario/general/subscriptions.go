@@ -63,7 +63,7 @@ func (s *subscription) disturbReliable() {
 			hook.HangOnce(b.Name)
 			r.world.Mark("events: a target hangs on one event")
 		}
-	case 1, 2:
+	default:
 		s.isCutOff = r.cutOffProxy(s.rng, hook.Addr, fmt.Sprintf("the target %s in %s", reliable, b.Name))
 	}
 }
@@ -71,7 +71,7 @@ func (s *subscription) disturbReliable() {
 // failLookups may let the lookups of the bucket fail that the proxies make for its events and its replication, until restoreLookups.
 func (b *bucket) failLookups(rng *rand.Rand) {
 	r := b.run
-	if rng.IntN(3) > 0 && r.world.Part("the proxies' own lookups fail in "+b.Name) {
+	if rng.IntN(8) > 0 && r.world.Part("the proxies' own lookups fail in "+b.Name) {
 		r.scheduler.FailLookups(b.Name, r.world.Stream("lookups of "+b.Name))
 		r.world.Mark("the proxies' own lookups of a bucket fail")
 	}
@@ -177,11 +177,10 @@ func aimAtQueues(rng *rand.Rand, rounds []round, mayAdd bool, selecting func(key
 	writes := writesIn(rounds)
 	for i, w := range writes {
 		queues := selecting(w.Key) // a write stores its open row in each, and then its event
-		isCandidate := w.hasFault() || mayAdd && i == len(writes)-1
 		if queues == 0 || w.Key == "" || w.retried {
 			continue
 		}
-		if isCandidate && rng.IntN(2) == 0 {
+		if isLast := i == len(writes)-1; mayAdd && isLast || w.hasFault() && rng.IntN(2) == 0 {
 			w.removeFaults()
 			w.faults = []message.Fault{{
 				Server: daemon.ContainerServer, Account: swift.EventsAccount, Index: pick(rng, 0, queues, queues, queues), Extent: pick(rng, message.Repeats, message.Rest),
