@@ -97,8 +97,7 @@ func (f *filter) withTotal(ctx context.Context, req *web.Request, path swift.Pat
 func (f *filter) upload(ctx context.Context, next web.Handler, req *web.Request, container string) *web.Response {
 	_, path, _ := req.Swift()
 	c := info.Container(ctx, f.next, req, path.Account, container)
-	isPart := container != path.Container
-	if isPart && c.Status >= http.StatusInternalServerError { // the proxy app would look up only the container of the parts
+	if c.Status >= http.StatusInternalServerError { // the proxy app's own lookup could succeed
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	most := quota.Usage{Bytes: quota.Parse(c.Meta["quota-bytes"]), Objects: quota.Parse(c.Meta["quota-count"])}
@@ -110,7 +109,7 @@ func (f *filter) upload(ctx context.Context, next web.Handler, req *web.Request,
 		Key: path.Account + "/" + container, Max: most, Bucket: container, Objects: 1, MaxAge: maxAge, Refusal: "Upload exceeds quota.",
 		Measure: func(ctx context.Context, _ []string) (quota.Usage, error) { return meter.Bucket(ctx, container) },
 	}
-	if isPart {
+	if isPart := container != path.Container; isPart {
 		limit.Objects = 0
 	}
 	return f.ledger.Upload(ctx, next, req, limit)
