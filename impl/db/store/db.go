@@ -3,7 +3,9 @@ package store
 import (
 	"container/list"
 	"context"
+	"io/fs"
 	"path"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -186,7 +188,10 @@ func (d *db) withCurrent(fn func() error) error {
 
 // view runs fn in a read transaction, after merging all acknowledged rows.
 func (d *db) view(ctx context.Context, fn func(*broker.Tx) error) error {
-	unmerged, err := d.hasUnmerged()
+	unmerged, err := d.statUnmerged()
+	if notExist(err) {
+		unmerged, err = d.listsPending()
+	}
 	if err != nil {
 		return err
 	}
@@ -204,14 +209,28 @@ func (d *db) view(ctx context.Context, fn func(*broker.Tx) error) error {
 
 // hasUnmerged reports whether there are logged or pending rows.
 func (d *db) hasUnmerged() (bool, error) {
+	unmerged, err := d.statUnmerged()
+	if notExist(err) {
+		return false, nil
+	}
+	return unmerged, err
+}
+
+// statUnmerged is like hasUnmerged, but returns the error if it finds no pending file.
+func (d *db) statUnmerged() (bool, error) {
 	if d.loggedRows() > 0 { // checked first, since rows move from there to the pending file
 		return true, nil
 	}
 	info, err := d.pool.host.FS.Stat(d.pendingFile())
-	if notExist(err) {
-		return false, nil
-	}
 	return err == nil && info.Size() > 0, err
+}
+
+// listsPending reports whether the database's directory has a pending file. Unlike a missing file, the listing cannot
+// mean that the device was unmounted for a moment, after which the database would be read without its pending rows.
+func (d *db) listsPending() (bool, error) {
+	entries, err := d.pool.host.FS.ReadDir(d.dir)
+	name := path.Base(d.pendingFile())
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == name }), err
 }
 
 // withAllLocks runs fn with all writers blocked, in this process and in others.
