@@ -117,7 +117,7 @@ func (x *execution) comparesDeniedETag(s Settings, write Action) bool {
 		id = ""
 	}
 	applies, allows := s.decision(x.User, ReadObject, x.Key, id)
-	return applies && !allows && x.evaluatesPolicy() && strings.Trim(x.IfMatch+x.IfNoneMatch, "*") != ""
+	return applies && !allows && strings.Trim(x.IfMatch+x.IfNoneMatch, "*") != ""
 }
 
 // denies reports whether the policy applies to the request, and denies it an action on a key.
