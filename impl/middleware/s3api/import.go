@@ -13,6 +13,7 @@ import (
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
 	"apus/impl/swift/imports"
+	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 
@@ -34,6 +35,8 @@ func (h *importHandler) admitImport(op operation) error {
 	switch {
 	case c.replicates() && !c.imports():
 		return h.admitReplica(op)
+	case c.header[replication.TagsHistoryHeader] != nil, c.header[replication.HoldHistoryHeader] != nil:
+		return s3err.InvalidRequest.WithMessage("Only the write of a replica can have a history. It has the header %s.", replication.ReplicaHeader)
 	case !c.imports() && (c.header[imports.TimestampHeader] != nil || c.header[imports.ETagHeader] != nil || op.action == importAction):
 		return s3err.InvalidRequest.WithMessage("Only an import can send this request. It has the header %s.", imports.SourceHeader)
 	case !c.imports() && !op.writesInternal:

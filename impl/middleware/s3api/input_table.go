@@ -34,6 +34,7 @@ var commonHeaders = []string{
 	"X-Amz-Request-Payer", bypassHeader,
 	// The authorizer and the importHandler check these.
 	"X-Amz-Expected-Bucket-Owner", imports.SourceHeader, imports.TimestampHeader, imports.ETagHeader, replication.ReplicaHeader,
+	replication.TagsHistoryHeader, replication.HoldHistoryHeader,
 }
 
 var (
