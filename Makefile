@@ -28,7 +28,7 @@ MUTANTS ?= 100
 MUTATE_SEED ?= 1
 PREFIX  ?= /usr/local
 VERSION ?=
-FROM    ?= 227eb18
+FROM    ?= 087059be
 BASE    ?= ab1e2cc2
 
 # The packages of the main module.
@@ -200,7 +200,7 @@ monitoring:
 	$(GO) test -count=1 ./ci/monitoring
 	APUS_PROMETHEUS=yes $(GO) test -count=1 -run TestAlert -v ./ci/e2e
 
-## upgrade: test a rolling upgrade under load from the commit FROM (227eb18, release 0.1) to this one; FROM=f1b1cd7e adds a managed cluster
+## upgrade: test a rolling upgrade under load from the commit FROM (087059be, release 0.5) to this one, by hand and in a managed cluster
 upgrade:
 	ci/upgrade '$(FROM)'
 

@@ -18,11 +18,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestManagedUpgrade upgrades a managed cluster of release 0.4 machine by machine under load, as the package does. No
-// request fails, every agent takes changes throughout, and the cluster moves to the new format after the last machine.
+// TestManagedUpgrade upgrades a managed cluster of release 0.5 machine by machine under load, as the package does. No
+// request fails, every agent takes changes throughout, and the cluster gets the missing defaults after the last machine.
 func TestManagedUpgrade(t *testing.T) {
 	if *upgradeFrom == "" || exec.Command(*upgradeFrom, "cluster", "--help").Run() != nil {
-		t.Skip("run by make upgrade FROM=f1b1cd7e")
+		t.Skip("run by make upgrade FROM=087059be")
 	}
 	m := newManaged(t)
 	m.program = func(n int) string { return m.path(fmt.Sprint("s", n), "apus") }
@@ -32,7 +32,7 @@ func TestManagedUpgrade(t *testing.T) {
 	m.found()
 	stopLoad := m.startLoad()
 	for n := 1; n <= 3; n++ {
-		require.NotContains(t, m.run(1, "history"), "format 2")
+		require.NotContains(t, m.run(1, "history"), "default options")
 		m.install(n, bin(t, "apus"))
 		require.NoError(t, m.servers[n].Process.Signal(syscall.SIGUSR1))
 		m.stop(m.agents[n])
@@ -44,9 +44,12 @@ func TestManagedUpgrade(t *testing.T) {
 	}
 	require.Eventually(t, func() bool {
 		text, _ := os.ReadFile(filepath.Join(m.etc(1), "cluster/document.json"))
-		return strings.Contains(string(text), "close the agents to the servers' keys")
+		return strings.Contains(string(text), "add the default options")
 	}, time.Minute, 300*time.Millisecond)
 	m.await(1, `^Healthy: `)
+	conf := m.run(2, "config", "proxy-server")
+	require.Contains(t, conf, "allow_versioned_writes = true")
+	require.NotContains(t, conf, "anonymous_account", "no upgrade opens a bucket")
 	m.changeEverywhere(3)
 	m.run(2, "add-policy", "more", "--yes")
 	m.await(1, `^Healthy: (.*\n)*more`)

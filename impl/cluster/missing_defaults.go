@@ -7,8 +7,8 @@ import (
 	"apus/impl/config/defaults"
 )
 
-// An upgraded, recovered or adopted cluster gets the defaults that need no decision. To do without one, the
-// operator gives the option another value; one that is removed returns.
+// An upgraded, recovered or adopted cluster gets the defaults that need no decision, if the agents write its
+// files. To do without one, the operator gives the option another value; one that is removed returns.
 
 // LacksDefaults reports whether AddMissingDefaults would change the spec.
 func (s *Spec) LacksDefaults() bool {

@@ -95,18 +95,28 @@ func (r *reconciler) step(ctx context.Context, doc *cluster.Document) (repair, e
 	r.watch.Observe(&doc.Spec, o.Reports, r.uptime.Elapsed())
 	next, what, repair := reconcile.Repair(doc, o, &r.watch)
 	if next == nil && doc.Version != r.idle {
-		var done bool
-		if done, err = reconcile.Idle(doc); done && err == nil {
-			r.idle = doc.Version
-		} else if err == nil {
-			next, what, err = reconcile.Next(doc, o)
-		}
+		next, what, err = r.towardsSpec(doc, o)
 	}
 	if next == nil || err != nil {
 		return repair, err
 	}
 	record(r.host, next, byAgents, what)
 	return repair, r.swap(ctx, next, r.state().fence)
+}
+
+// towardsSpec returns the next document that is not one of self-repair, or nil.
+func (r *reconciler) towardsSpec(doc *cluster.Document, o reconcile.Observation) (next *cluster.Document, what string, err error) {
+	switch idle, err := reconcile.Idle(doc); {
+	case err != nil:
+		return nil, "", err
+	case !idle:
+		return reconcile.Next(doc, o)
+	case doc.LacksDefaults():
+		next, what = reconcile.AddDefaults(doc, o)
+	default:
+		r.idle = doc.Version
+	}
+	return next, what, nil
 }
 
 func (a *Agent) observe(ctx context.Context, doc *cluster.Document) (reconcile.Observation, error) {

@@ -213,6 +213,7 @@ func InspectAll(fsys host.FS, paths []string, mayBeDirectories bool) (volumes []
 func (a *Agent) status(ctx context.Context) Status {
 	group := a.consensus.Status()
 	s := Status{ID: a.self.ID, Release: a.cfg.Release, Leader: group.Leader, Voters: group.Voters}
+	s.KnowsDefaults = true
 	s.Format, s.AgentKey = cluster.Format, cluster.Fingerprint(a.peers.keys.Load().Agent)
 	a.mu.Lock()
 	doc, installed, problem := a.mu.doc, a.mu.installed, cmp.Or(a.mu.abstains, a.mu.standing, errors.Join(a.mu.unreadable, a.mu.failure))

@@ -25,6 +25,8 @@ type Report struct {
 	Reloading bool                  `json:"reloading,omitempty"`
 	Stopped   bool                  `json:"stopped,omitempty"`
 	Disks     map[string]DiskReport `json:"disks"`
+	// KnowsDefaults is set by every agent whose release has [AddDefaults].
+	KnowsDefaults bool `json:"knows_defaults,omitempty"`
 }
 
 // DiskReport describes a disk. Used is 0 for a directory that may share its file system.
@@ -121,7 +123,7 @@ func Idle(d *cluster.Document) (bool, error) {
 	leaving := slices.ContainsFunc(d.Nodes, func(n cluster.Node) bool {
 		return leaves(n.State) || slices.ContainsFunc(n.Disks, func(d cluster.Disk) bool { return leaves(d.State) })
 	})
-	configured := d.Built() && len(d.Outdated()) == 0 && !d.LacksDefaults()
+	configured := d.Built() && len(d.Outdated()) == 0
 	return configured && !unfinished && !leaving && !d.Forced, err
 }
 
@@ -163,10 +165,6 @@ func Next(d *cluster.Document, o Observation) (next *cluster.Document, what stri
 	}
 	if what = forget(next, rings, o.Voters); what != "" {
 		return next, what, nil
-	}
-	if added := next.AddMissingDefaults(); len(added) > 0 {
-		next.Revision++
-		return next, "add the default options " + strings.Join(added, ", "), nil
 	}
 	what, err = stepPowerOrRings(next, rings, o, Cutoff(o.Now.Add(-age), o.Now))
 	return next, what, err
