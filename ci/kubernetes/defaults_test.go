@@ -52,7 +52,7 @@ func TestDifferencesAreExplained(t *testing.T) {
 	require.Equal(t, defaults.Explained(string(page), "chart"), differences)
 }
 
-// An installation from before the ConfigMap NAME-store gets what needs no decision, in this upgrade and the next.
+// An installation whose hash Secret has no storage policy gets what needs no decision, in this upgrade and the next.
 func TestUpgradeKeepsPolicyAndOpensNoBucket(t *testing.T) {
 	o := objects{}
 	o.add(secret(prefix+"hash", "swift.conf", "[swift-hash]\nswift_hash_path_suffix = old\n"))
@@ -69,6 +69,22 @@ func TestUpgradeKeepsPolicyAndOpensNoBucket(t *testing.T) {
 	}
 	_, err := render(t, 4, o, anyImage, fourPods, "consistency: strong")
 	require.ErrorContains(t, err, "the store was created with eventual")
+}
+
+func TestStoreWithOwnHashSecretStaysAsItBegan(t *testing.T) {
+	for hasRings, want := range map[bool]string{false: "require", true: ""} {
+		o := objects{}
+		o.add(secret("hash", "swift.conf", "[swift-hash]"))
+		rings := &corev1.ConfigMap{ObjectMeta: named(prefix + "rings")}
+		if hasRings {
+			o.add(rings)
+		}
+		for revision := 1; revision <= 2; revision++ {
+			maps.Copy(o, mustRender(t, revision, o, anyImage, "existingHashSecret: hash"))
+			require.Equal(t, want, podTemplates(o)["storage"].Annotations["apus/node-tls-mode"])
+			o.add(rings)
+		}
+	}
 }
 
 func TestConsistency(t *testing.T) {

@@ -11,7 +11,7 @@
 // A proxy that can serve only some partitions passes. All proxies are usually in that state
 // together, and a load balancer that dropped them would turn a partial outage into a total one.
 //
-// MinIO's probes below /minio/health get the same response, except for [LivenessPath].
+// MinIO's probes below /minio/health get the same response, except for /minio/health/live.
 package healthcheck
 
 import (
@@ -43,13 +43,13 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	return func(next web.Handler) web.Handler { return &filter{next, env.Host.FS, disable, storage} }, nil
 }
 
-// LivenessPath is the probe that only shows that the process responds. No restart would help a server that fails the others.
-const LivenessPath = "/minio/health/live"
+// livenessPath is the probe that only shows that the process responds. No restart would help a server that fails the others.
+const livenessPath = "/minio/health/live"
 
 // IsMinIOProbe reports whether a request is one of MinIO's health checks.
 func IsMinIOProbe(req *web.Request) bool {
 	switch req.Path {
-	case LivenessPath, "/minio/health/ready", "/minio/health/cluster", "/minio/health/cluster/read":
+	case livenessPath, "/minio/health/ready", "/minio/health/cluster", "/minio/health/cluster/read":
 		return req.Method == http.MethodGet || req.Method == http.MethodHead
 	}
 	return false
@@ -60,7 +60,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if !isProbe || req.ForS3() {
 		return f.next.Serve(ctx, req)
 	}
-	if req.Path == LivenessPath {
+	if req.Path == livenessPath {
 		return web.Text(http.StatusOK, "OK", "text/plain")
 	}
 	if f.disablePath != "" {

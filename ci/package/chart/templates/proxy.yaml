@@ -44,7 +44,7 @@ spec:
             - {name: http, containerPort: 8080}
           # /healthcheck also fails without the storage pods, which no restart of a proxy would bring back.
           startupProbe:
-            httpGet: {path: /minio/health/live, port: http}
+            tcpSocket: {port: http}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 60
@@ -52,7 +52,7 @@ spec:
             httpGet: {path: /healthcheck, port: http}
             timeoutSeconds: 5
           livenessProbe:
-            httpGet: {path: /minio/health/live, port: http}
+            tcpSocket: {port: http}
             timeoutSeconds: 10
             failureThreshold: 6
           # The Service keeps sending connections for a moment after the pod is deleted.

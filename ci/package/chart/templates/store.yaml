@@ -1,3 +1,4 @@
+{{- if .Values.existingHashSecret }}
 # Records whether the store has begun with the present defaults, also for a later installation on its volumes.
 apiVersion: v1
 kind: ConfigMap
@@ -7,3 +8,4 @@ metadata:
     helm.sh/resource-policy: keep
 data:
   newStore: {{ include "apus.isNewStore" . | empty | not | quote }}
+{{- end }}
