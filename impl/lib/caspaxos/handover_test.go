@@ -179,6 +179,7 @@ func TestWhenMembersTakeOver(t *testing.T) {
 		"absent":               {absent: MaxAbsence, down: true, takesOver: true},
 		"frozen":               {frozen: true},
 		"awaited":              {meta: MetaAway, absent: MaxAbsence, down: true},
+		"awaited too long":     {meta: MetaAway, absent: MaxAbsenceInRepair, down: true, takesOver: true},
 		"given up":             {meta: MetaGivenUp, down: true, takesOver: true},
 		"given up, and frozen": {meta: MetaGivenUp, frozen: true, takesOver: true},
 		"given up, but back":   {meta: MetaGivenUp},

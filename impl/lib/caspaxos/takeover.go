@@ -13,10 +13,13 @@ import (
 // MaxAbsence is how long the members wait for an incumbent that does not respond. It exceeds the time of a reboot.
 const MaxAbsence = 10 * time.Minute
 
+// MaxAbsenceInRepair is the same for one with [MetaAway]. Self-repair usually gives it up sooner, but may be paused or held up.
+const MaxAbsenceInRepair = time.Hour
+
 // Values of a device's meta field in the ring, which take the place of MaxAbsence. Self-repair sets them, because it knows when
 // the data of all partitions has been rebuilt.
 const (
-	MetaAway    = "apus:away"     // the members wait for the device
+	MetaAway    = "apus:away"     // the members wait for the device, up to MaxAbsenceInRepair
 	MetaGivenUp = "apus:given-up" // they take over unless it works
 )
 
@@ -27,8 +30,8 @@ type Absences interface {
 }
 
 // awaits reports whether a device that has not responded may still return in time.
-func (m *Maintainer) awaits(id int) bool {
-	return m.Absences == nil || m.Absences.Duration(id) < MaxAbsence
+func (m *Maintainer) awaits(id int, limit time.Duration) bool {
+	return m.Absences == nil || m.Absences.Duration(id) < limit
 }
 
 // probeTimeout is how long an incumbent that has been given up may take for a write.
@@ -42,10 +45,12 @@ func (m *Maintainer) givesUp(votes *Votes, id int) bool {
 	}
 	_, responded := votes.Responses[id]
 	switch {
-	case id == m.Self, meta == MetaAway:
+	case id == m.Self:
 		return false
+	case meta == MetaAway:
+		return !responded && !m.awaits(id, MaxAbsenceInRepair)
 	case meta != MetaGivenUp:
-		return !responded && !m.awaits(id)
+		return !responded && !m.awaits(id, MaxAbsence)
 	case !responded:
 		return true
 	}

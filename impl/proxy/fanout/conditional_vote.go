@@ -167,7 +167,8 @@ func (c *conditional) collectVotes(op caspaxos.Op, to []int, fill func(*caspaxos
 		}
 	}
 	// The majority that has responded may be no quorum of voters. The next round then waits for all.
-	p.sparesSlow = func() bool { return !c.includeLimited && !c.retried }
+	// With erasure coding, a write needs more than a majority.
+	p.sparesSlow = func() bool { return !c.includeLimited && !c.retried && len(v.Responses) >= c.needed() }
 	p.request = func(ctx context.Context, n *Node) *voteReply { return new(c.requestVote(ctx, n, requests[n], now)) }
 	p.evaluate = func(replies []*voteReply) progress {
 		for _, r := range replies {

@@ -180,10 +180,10 @@ func (n *Nodes) putSlowLastLocked() {
 // slowReads returns the methods that the read may send to a node, and for which the node is slow. A strong GET asks for
 // votes by HEAD.
 func (n *Nodes) slowReads(node *Node) (methods []string) {
-	if n.Method != http.MethodHead && n.f.paces.isSlow(node.Device, getRequest, n.primaries) {
+	if n.Method != http.MethodHead && n.f.paces.isSlow(node.Device, getRequest, n.peersOf(node.Device)) {
 		methods = append(methods, http.MethodGet)
 	}
-	if n.f.paces.isSlow(node.Device, headRequest, n.primaries) {
+	if n.f.paces.isSlow(node.Device, headRequest, n.peersOf(node.Device)) {
 		methods = append(methods, http.MethodHead)
 	}
 	return methods
@@ -224,13 +224,19 @@ func (f *Fanout) startTrials(r *GetRequest, h http.Header) {
 // outvotesSlow reports whether a phase that has enough responses may end without those of slow devices. n may be nil.
 func (n *Nodes) outvotesSlow() bool { return n != nil && n.opts.Strong && !n.opts.AwaitSlow }
 
-// lags reports whether a device is slow for any kind of request. It is compared within its region only: a write that did
+// peersOf returns the primaries with which a device is compared. Those are in its region: a write that did
 // not wait for a distant replica would never have a copy there.
-func (n *Nodes) lags(device *ring.Device) bool {
-	peers := n.primaries
-	if elsewhere := func(d *ring.Device) bool { return d.Region != device.Region }; slices.ContainsFunc(peers, elsewhere) {
-		peers = slices.DeleteFunc(slices.Clone(peers), elsewhere)
+func (n *Nodes) peersOf(device *ring.Device) []*ring.Device {
+	elsewhere := func(d *ring.Device) bool { return d.Region != device.Region }
+	if !slices.ContainsFunc(n.primaries, elsewhere) {
+		return n.primaries
 	}
+	return slices.DeleteFunc(slices.Clone(n.primaries), elsewhere)
+}
+
+// lags reports whether a device is slow for any kind of request.
+func (n *Nodes) lags(device *ring.Device) bool {
+	peers := n.peersOf(device)
 	for kind := range requestKinds {
 		if n.f.paces.isSlow(device, kind, peers) {
 			return true

@@ -8,8 +8,9 @@ import (
 	"apus/impl/lib/panics"
 )
 
-// scanTimeout is how long one device may take for its status. Clients wait 30 seconds for a node.
-const scanTimeout = 20 * time.Second
+// scanTimeout is how long one device may take for its status. Clients wait 30 seconds for a node, and
+// a device with many partitions may need nearly all of them.
+const scanTimeout = 28 * time.Second
 
 // Scanner reads the status of a node's devices. One that hangs must not hide the others, whose status decides whether its
 // data can be rebuilt. The zero value is ready, and it is safe for concurrent use.

@@ -38,13 +38,16 @@ func (e *exchange) checkAvailability(alone bool, since time.Duration) (repeats b
 	// Each phase may wait for the hung node: the request, and the body and the commit of an upload.
 	limit := time.Duration(e.request.FanOuts()+3) * 500 * time.Millisecond
 	// A server whose disk hangs still accepts requests, and other servers wait node_timeout for its part, such as an account update.
-	diskHangs := slices.ContainsFunc(periods, func(p *period) bool { return p.Kind == "disk-stall" })
+	if slices.ContainsFunc(periods, func(p *period) bool { return p.Kind == "disk-stall" }) {
+		const nodeTimeout = 10 * time.Second
+		limit += nodeTimeout
+	}
 	switch took := rec.End.Sub(rec.Start); {
 	case e.mayFailOnce(rec, rec.Health) && !e.repeats:
 		return true
 	case rec.Result.Indefinite():
 		b.violate("available/error", "%v, although at most one node has failed", rec)
-	case took > limit && !e.console && !diskHangs:
+	case took > limit && !e.console:
 		b.violate("available/slow", "%v has taken %v for %d sub-requests, although at most one node has failed", rec, took, e.request.FanOuts())
 	}
 	return false
