@@ -49,7 +49,7 @@ func (d Deployment) Differences() ([]string, error) {
 				delete(missing, k)
 				value, isDefault := wanted[k]
 				if !isSpecific.MatchString(option) && (!isDefault || value != file.Section(section).String(option, "")) {
-					names = append(names, option)
+					names = append(names, describe(option, file.Section(section).String(option, "")))
 				}
 			}
 		}
@@ -59,6 +59,14 @@ func (d Deployment) Differences() ([]string, error) {
 	}
 	filters, err := pipelineDifferences(d.Files["proxy-server.conf"])
 	return slices.Compact(slices.Sorted(slices.Values(append(names, filters...)))), err
+}
+
+// describe returns an option as the manual must name it: with its value, if another would be unsafe or need a server.
+func describe(option, value string) string {
+	if option == "mode" || option == "memcache_backend" {
+		return option + " = " + value
+	}
+	return option
 }
 
 // pipelineDifferences returns the filters that a proxy has in addition to the default ones, and those that it lacks.
@@ -90,7 +98,7 @@ func pipelineDifferences(text string) (names []string, err error) {
 	return names, nil
 }
 
-var codeSpan = regexp.MustCompile("`(\\w+)`")
+var codeSpan = regexp.MustCompile("`([\\w =]+)`")
 
 // Explained returns the names that the manual's table of differences has for a deployment, sorted.
 // Its first column lists deployments, and its second has the names as code.

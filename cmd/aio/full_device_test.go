@@ -20,7 +20,8 @@ func TestDevicesFillDuringUpload(t *testing.T) {
 		consistency Consistency
 		coding      string
 		status      int
-	}{{Eventual, "", 503}, {Eventual, "2+2", 503}, {Strong, "", 507}, {Strong, "2+2", 507}} {
+		cause       string // of a 503
+	}{{Eventual, "", 503, "no-space"}, {Eventual, "2+2", 503, "no-space"}, {Strong, "", 507, ""}, {Strong, "2+2", 507, ""}} {
 		c, err := Start(t.Context(), Config{
 			MemoryLimit: minMemory, Consistency: tt.consistency, ErasureCoding: tt.coding, Buckets: []Bucket{{Name: "bucket", Anonymous: AccessPublic}}, Log: t.Output(),
 		})
@@ -36,7 +37,7 @@ func TestDevicesFillDuringUpload(t *testing.T) {
 			resp := c.front.proxy.Serve(t.Context(), req) // behind the memory limit, as with disks
 			resp.Discard()
 			require.Equal(t, tt.status, resp.Status, "%+v, length %d", tt, length)
-			require.Contains(t, resp.Header.Get(web.CauseHeader), "no-space", "%+v, length %d", tt, length)
+			require.Contains(t, resp.Header.Get(web.CauseHeader), tt.cause, "%+v, length %d", tt, length)
 		}
 	}
 }

@@ -358,6 +358,10 @@ func TestAppliedAtTheStart(t *testing.T) {
 		first, err = aio.Start(t.Context(), plain)
 		require.NoError(t, err)
 		require.NoError(t, first.Close())
+		conf, err = os.ReadFile(plain.Dir + "/etc/proxy-server.conf")
+		require.NoError(t, err)
+		turnedOff := strings.NewReplacer("lifecycle = true", "lifecycle = false", "cors_preflight_allow_origin = *", "").Replace(string(conf))
+		require.NoError(t, os.WriteFile(plain.Dir+"/etc/proxy-server.conf", []byte(turnedOff), 0o600))
 		plain.Apply, plain.CORSOrigins = save(t, "buckets: {data: {lifecycle: {expireDays: 1}, cors: {origins: 'https://b.example', methods: GET}}}"), []string{"https://a.example"}
 		_, err = aio.Start(t.Context(), plain)
 		assert.ErrorContains(t, err, "store.yaml:1: the cluster applies no lifecycle rules")

@@ -56,6 +56,10 @@ func (c *call) checkRepeatedConditions(u *upload) error {
 // checkRepeatedHeaders refuses a part or a completion that describes the object otherwise than CreateMultipartUpload has.
 func (h *multipartHandler) checkRepeatedHeaders(u *upload) error {
 	c := h.call
+	canned := c.header.Get("X-Amz-Acl")
+	if u.hasMarker && canned != "" && isPrivateACL(canned) != access.IsPrivate(u.header) {
+		return differsFromUpload("X-Amz-Acl")
+	}
 	for _, attribute := range [...]struct {
 		sent   string // the name of the client's header, or a prefix that ends in a dash
 		stored string // the prefix of the marker's headers
@@ -67,7 +71,6 @@ func (h *multipartHandler) checkRepeatedHeaders(u *upload) error {
 		{lockModeHeader, retentionMeta, h.locks.setObjectLock},
 		{lockUntilHeader, retentionMeta, h.locks.setObjectLock},
 		{lockHoldHeader, holdMeta, h.locks.setObjectLock},
-		{"X-Amz-Acl", access.PrivateHeader, h.acls.applyCannedACL},
 		{"X-Amz-Acl", "", h.acls.setUploadGrants},
 		{"X-Amz-Grant-", "", h.acls.setUploadGrants},
 	} {
