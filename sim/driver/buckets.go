@@ -44,19 +44,27 @@ func (c *call) listBuckets() reference.Result {
 	return resp.Result
 }
 
-// maxMetaCount is Swift's default for max_meta_count.
-const maxMetaCount = 90
+// Swift's defaults for max_meta_count and max_meta_overall_size. A new store of apus raises only the first.
+const maxMetaCount, maxMetaSize = 90, 4096
+
+// fillMetadata gives a request as many items and bytes as a container can have. With the stored item, they are too many.
+func fillMetadata(r *request) {
+	for i, left := 0, maxMetaSize; i < maxMetaCount; i++ {
+		name, size := fmt.Sprint(i), left/(maxMetaCount-i)
+		r.set("X-Container-Meta-"+name, strings.Repeat("x", size-len(name)))
+		left -= size
+	}
+}
 
 func (c *call) putSetting() reference.Result {
 	to, setting := c.op.To, c.op.Setting
 	switch {
 	case setting == reference.MetadataSetting:
 		r := c.request(http.MethodPost, "")
-		if !c.op.Corrupt {
+		if c.op.Corrupt {
+			fillMetadata(r)
+		} else {
 			r.header.Set("X-Container-Meta-Step", to.Value(setting))
-		}
-		for i := 0; c.op.Corrupt && i < maxMetaCount; i++ { // with the stored item, it is one too many
-			r.set(fmt.Sprint("X-Container-Meta-", i), "x")
 		}
 		for i := 0; c.op.Alternate && i < 50; i++ { // more than half of max_meta_count
 			r.set(fmt.Sprintf("X-Remove-Container-Meta-%d-%d", c.op.Step, i), "x")

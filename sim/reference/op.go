@@ -254,7 +254,7 @@ func (o Op) String() string {
 	add(o.Query != Query{}, "%+v", o.Query)
 	add(o.Bulk, "bulk")
 	add(o.Corrupt && o.Setting != MetadataSetting, "wrong-digest")
-	add(o.Corrupt && o.Setting == MetadataSetting, "too-many-items")
+	add(o.Corrupt && o.Setting == MetadataSetting, "too-much-metadata")
 	add(o.Async, "async")
 	add(o.Alternate, "alternate-form")
 	return strings.Join(words, " ")
