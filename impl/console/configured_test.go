@@ -17,7 +17,14 @@ import (
 )
 
 func TestStoragePolicy(t *testing.T) {
-	b := start(t, aio.Config{Nodes: 1})
+	cfg := aio.Config{Dir: t.TempDir(), Nodes: 1}
+	require.NoError(t, aiotest.Start(t, cfg).Close())
+	etc := filepath.Join(cfg.Dir, "etc")
+	text, err := os.ReadFile(filepath.Join(etc, "swift.conf"))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(etc, "swift.conf"), append(text, "\n[storage-policy:1]\nname = silver\n"...), 0o600))
+	require.NoError(t, os.Link(filepath.Join(etc, "object.ring.gz"), filepath.Join(etc, "object-1.ring.gz")))
+	b := start(t, cfg)
 	b.want(200, "POST /bucket/create", "bucket", "cold", "storage_policy", "silver", "versioning", "true")
 	assert.Equal(t, "silver", b.api("HEAD /cold").Get("X-Storage-Policy"))
 	page := b.want(200, "GET /")

@@ -97,7 +97,8 @@ func StartSite(ctx context.Context, w *engine.World, beside *cluster.Cluster, fi
 		Clocks: func(string, host.Clock) host.Clock { return clock },
 		Tune: func(l *layout.Cluster) {
 			layout.AllInOne{Nodes: 1, Strong: true}.Configure(l)
-			l.Default, l.Policies, l.PartPower, l.Daemons = []string{"log_level = WARNING"}, l.Policies[:2], 1, nil
+			l.Policies = append(l.Policies, layout.Policy{Name: "silver", Replicas: 1})
+			l.Default, l.PartPower, l.Daemons = []string{"log_level = WARNING"}, 1, nil
 			l.IAMSecret = l.FernetKey
 		},
 	})
