@@ -207,7 +207,7 @@ func (m *Maintainer) catchUpHeir(r Config, sync Sync) (needed bool, err error) {
 	}
 	switch a, ok := m.ask(to.ID); {
 	case !ok:
-		return m.awaits(to.ID), nil
+		return m.awaits(to.ID, MaxAbsence), nil
 	case a.Incarnation != to.Incarnation, a.hasJoined(r.Epoch):
 		return false, nil
 	}

@@ -115,7 +115,9 @@ func TestLifecycleTombstoneOfAnOldObject(t *testing.T) {
 
 // Objects can be read while their bucket's lifecycle rules are unavailable.
 func TestReadWithoutRules(t *testing.T) {
-	w := newWorld(t, "lifecycle = yes", "bucket")
+	w := newWorld(t, "", "bucket")
+	w.withoutVersioning = true // which depends on the bucket's settings too
+	w.start("[filter:s3api]\nlifecycle = yes", ownerAuthFilter)
 	w.ok("PUT", "/bucket/o", "data")
 	w.Fail = func(req *web.Request) int {
 		if _, p, _ := req.Swift(); p.IsContainer() {
