@@ -128,11 +128,11 @@ func versionStackCases() []Case {
 		}},
 		{"versions-both", "PUT", "container", feature, "setting both X-Versions-Location and X-History-Location returns 400", func(e *Env) {
 			e.Need("versioned_writes")
-			e.do("PUT", e.name(), hdr(stack, "a"), hdr(history, "b")).Status(400)
+			e.do("PUT", e.name(), hdr(stack, e.name()), hdr(history, e.name())).Status(400)
 		}},
 		{"versions-bad-location", "POST", "container", feature, "a location with a slash returns 412", func(e *Env) {
 			e.Need("versioned_writes")
-			e.do("POST", e.container(), hdr(stack, "a/b")).Status(412)
+			e.do("POST", e.container(), hdr(stack, e.name()+"/b")).Status(412)
 		}},
 		{"versions-dlo", "PUT", "object", feature, "an overwritten DLO manifest stays a manifest in the archive", func(e *Env) {
 			c, a := e.containerWithArchive(stack)

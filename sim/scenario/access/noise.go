@@ -31,11 +31,12 @@ var (
 		"X-Container-Sync-To=http://10.0.1.1:8080/v1/$ACCOUNT/$BUCKET", "X-Container-Meta-Access-Control-Allow-Origin=*",
 		"X-Container-Meta-Web-Listings=true", "X-Container-Meta-Web-Index=$KEY", "X-Container-Meta-Web-Error=$KEY",
 		"X-Remove-Container-Meta-Note=x", "X-Storage-Policy=gold", "X-Container-Sharding=off",
+		"X-Container-Meta-Web-Directory-Type=text/directory", "X-Container-Rfc-Compliant-Etags=false", "X-Container-Want-Total-Bytes=true",
 	}
 	accountHeaders = []string{
 		"X-Account-Meta-Note=$MARKER", "X-Account-Meta-Temp-Url-Key=$MARKER", "X-Account-Meta-Temp-Url-Key-2=$MARKER",
 		`X-Account-Access-Control={"admin":["nobody"]}`, "X-Account-Meta-Quota-Bytes=1000000000", "X-Account-Quota-Bytes=1000000000",
-		"X-Remove-Account-Meta-Quota-Bytes=x", "X-Remove-Account-Quota-Bytes=x",
+		"X-Remove-Account-Meta-Quota-Bytes=x", "X-Remove-Account-Quota-Bytes=x", "X-Account-Rfc-Compliant-Etags=false",
 	}
 	s3Headers = []string{
 		"X-Amz-Copy-Source=$PATH|$PATH?versionId=$VERSION", "X-Amz-Copy-Source-Range=bytes=0-8", "X-Amz-Copy-Source-If-Match=$ETAG",
@@ -47,7 +48,8 @@ var (
 		"X-Amz-Server-Side-Encryption=AES256", "X-Amz-Checksum-Mode=ENABLED", "X-Amz-Checksum-Algorithm=CRC32", "X-Amz-Rename-Source=$PATH",
 		"X-Amz-Website-Redirect-Location=/$KEY", "X-Amz-Write-Offset-Bytes=9", "X-Amz-If-Match-Size=9", "X-Minio-Force-Delete=true",
 		"X-Amz-Meta-Snowball-Auto-Extract=true", "X-Minio-Extract=true", "X-Amz-Apus-Import=source", "X-Amz-Apus-Timestamp=$NOW",
-		"X-Amz-Apus-Etag=$ETAG",
+		"X-Amz-Apus-Etag=$ETAG", "X-Amz-Grant-Full-Control=id=test:tester3", "X-Amz-Grant-Read-Acp=id=test:tester3",
+		"X-Amz-Grant-Write=id=test:tester3", "X-Amz-Grant-Write-Acp=id=test:tester3",
 	}
 	swiftParameters = []string{
 		"symlink=get", "multipart-manifest=get|put|delete", "version-id=$VERSION", "versions=", "version_marker=$VERSION", "async=yes",

@@ -27,6 +27,10 @@ var notSent = slices.Concat(
 		x-amz-max-parts x-amz-part-number-marker continuation-token bucket-region`),
 	// These can only make a request fail.
 	strings.Fields(`x-amz-if-match-*-time x-amz-mp-object-size x-amz-mfa x-amz-object-lock-event-hold`),
+	// The S3 API only looks these up in its table of inputs, to admit or refuse them.
+	strings.Fields(`x-amz-api-version x-amz-cf-id x-amz-source-account x-amz-source-arn x-amz-te x-amz-request-payer x-amz-*annotation-directive
+		x-amz-optional-object-attributes x-amz-bucket-namespace x-amz-confirm-remove-self-bucket-access x-amz-skip-destination-validation x-amz-foo
+		x-amz-bucket-object-lock-token part max-directory-buckets x-id`),
 	// This belongs to PutBucketLifecycleConfiguration, which only stores it.
 	strings.Fields(`x-amz-transition-default-minimum-object-size`),
 	// These belong to ListenBucketNotification, whose response has no end. The tests of package events check who may call it.
