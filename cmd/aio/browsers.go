@@ -108,10 +108,7 @@ func evadesBucketRules(req *web.Request) bool {
 
 // knowsHost reports whether the Host of a request cannot be a name that an attacker has pointed at this machine (DNS rebinding).
 func (g *browserGuard) knowsHost(hostPort string) bool {
-	name, _, err := net.SplitHostPort(hostPort)
-	if err != nil {
-		name = strings.Trim(hostPort, "[]")
-	}
+	name, _, _ := strings.Cut(hostPort, ":") // boto 2 sends the port twice, and an IPv6 address leaves no dot
 	name = strings.TrimSuffix(strings.ToLower(name), ".")
 	if _, err := netip.ParseAddr(name); err == nil || !strings.Contains(name, ".") {
 		return true

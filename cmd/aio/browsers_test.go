@@ -75,7 +75,7 @@ func TestBucketRulesWithBuiltInKeys(t *testing.T) {
 func TestForeignNamesOfLoopback(t *testing.T) {
 	c := aiotest.Start(t, aio.Config{Nodes: 1, Console: "127.0.0.1:0", Domains: []string{"s3.test"}})
 	for host, want := range map[string]int{
-		"localhost:1": 200, "minio:9000": 200, "[::1]": 200, "10.0.0.1:1": 200, "S3.test.": 200, "host.docker.internal:1": 200,
+		"localhost:1": 200, "127.0.0.1:1:1": 200, "minio:9000": 200, "[::1]": 200, "10.0.0.1:1": 200, "S3.test.": 200, "host.docker.internal:1": 200,
 		"site.test:1": 403, "localhost.site.test": 403, "mys3.test": 403,
 	} {
 		anonymous(t, c).want(want, "GET /auth/v1.0", "", "Host", host, "X-Auth-User", c.SwiftUser, "X-Auth-Key", c.SwiftKey)
