@@ -13,6 +13,7 @@ options:
   - {section: "filter:s3api", name: any_region, value: "true", allStores: false}
   - {section: "filter:s3api", name: lifecycle, value: "true", allStores: true}
   - {section: "filter:s3api", name: round_up_last_modified, value: "false", allStores: false}
+  - {section: "filter:s3api", name: list_display_names, value: "false", allStores: false}
   - {section: "filter:s3api", name: default_checksum, value: "true", allStores: false}
   - {section: "filter:s3api", name: policies_in_swift_api, value: "true", allStores: false}
   - {section: "filter:s3api", name: cors_preflight_allow_origin, value: "*", allStores: false}

@@ -64,6 +64,7 @@ func For(account string) Set {
 		{s3, "any_region", "true", NewStores, "Clients can sign for any region."},
 		{s3, "lifecycle", "true", AllStores, "Buckets can have lifecycle rules."},
 		{s3, "round_up_last_modified", "false", NewStores, "In the S3 API, a new object is not dated in the future."},
+		{s3, "list_display_names", "false", NewStores, "Owners in listings of objects have no `DisplayName`, as at Amazon."},
 		{s3, "default_checksum", "true", NewStores, "Every object that S3 stores has a checksum, as at Amazon."},
 		{s3, "policies_in_swift_api", "true", NewStores, "What a bucket policy allows is allowed in the Swift API too."},
 		{s3, "cors_preflight_allow_origin", "*", NewStores, "A bucket's CORS rules can name any origin."},

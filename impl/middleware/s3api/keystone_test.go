@@ -119,10 +119,9 @@ func TestKeystoneOwnersAreStoredByNameAndID(t *testing.T) {
 		stored := `{"Owner":"acme:alice","OwnerID":"ID","Grant":[{"Permission":"FULL_CONTROL","Grantee":"acme:alice","GranteeID":"ID"}]}`
 		stored = strings.ReplaceAll(stored, `"ID"`, `"`+c.alice.ids()+`"`)
 		require.Equal(t, stored, c.bucketACL(""))
-		for _, path := range []string{"/bucket?acl", "/bucket/o?acl", "/"} {
+		for _, path := range []string{"/bucket?acl", "/bucket/o?acl", "/bucket", "/"} {
 			require.Contains(t, c.ok("GET", path, "").Body, "<Owner><ID>acme:alice</ID><DisplayName>acme:alice</DisplayName></Owner>", path)
 		}
-		require.Contains(t, c.ok("GET", "/bucket", "").Body, "<Owner><ID>acme:alice</ID></Owner>")
 		c.ok("PUT", "/bucket?acl", c.ok("GET", "/bucket?acl", "").Body)
 		require.Equal(t, stored, c.bucketACL(""))
 		for _, owner := range []string{"acme:alice", c.alice.ids()} {

@@ -176,8 +176,14 @@ func (h *listingHandler) contents(p *page, withOwner bool) (out []content) {
 	return out
 }
 
-// listedOwner returns the owner of a listed object or version. As at Amazon and in Python Swift, it has no DisplayName.
-func (h *listingHandler) listedOwner() user { return user{ID: h.call.requester().xmlUser().ID} }
+// listedOwner returns the owner of a listed object or version.
+func (h *listingHandler) listedOwner() user {
+	owner := h.call.requester().xmlUser()
+	if !h.call.listsDisplayNames {
+		owner.DisplayName = ""
+	}
+	return owner
+}
 
 // etag returns the S3 ETag of a row: that of the multipart upload, one with the suffix "-N"
 // for other large objects, or the hash.

@@ -28,6 +28,7 @@ type settings struct {
 	allowMultipart    bool
 	s3ACL             bool // S3 grants are stored and enforced
 	policiesInSwift   bool // an Allow in a bucket policy counts for all users of the Swift API
+	listsDisplayNames bool // owners in listings of objects have a DisplayName
 	allowNoOwner      bool
 	checkOwner        bool
 	logSubrequests    bool // each sub-request gets a line in the access log
@@ -80,6 +81,7 @@ func readSettings(opts *config.Section) *settings {
 		allowMultipart:    opts.Bool("allow_multipart_uploads", true),
 		s3ACL:             opts.Bool("s3_acl", false),
 		policiesInSwift:   opts.Bool("policies_in_swift_api", false),
+		listsDisplayNames: opts.Bool("list_display_names", true),
 		allowNoOwner:      opts.Bool("allow_no_owner", false),
 		checkOwner:        opts.Bool("check_bucket_owner", false),
 		logSubrequests:    opts.Bool("force_swift_request_proxy_log", false),
