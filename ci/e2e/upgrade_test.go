@@ -125,7 +125,7 @@ func startUpgrade(t *testing.T, program string) *upgrade {
 	for n := 1; n <= 3; n++ {
 		u.add(n, n)
 		machine, port := fmt.Sprint("node", n), anyPort(t)
-		u.configure(machine, "proxy-server.conf", fmt.Sprintf(proxyConf, port, u.path(machine))+suppression)
+		u.configure(machine, "proxy-server.conf", withVersioning(fmt.Sprintf(proxyConf, port, u.path(machine))+suppression))
 		for _, kind := range kinds[1:] {
 			u.appendConfig(machine, kind+"-server.conf", fmt.Sprintf("[%s-updater]\ninterval = 1\n", kind))
 		}
@@ -153,6 +153,12 @@ func startUpgrade(t *testing.T, program string) *upgrade {
 		}
 	}
 	return u
+}
+
+// withVersioning adds the filters of object versioning to a proxy's configuration.
+func withVersioning(conf string) string {
+	return strings.Replace(conf, " tempauth proxy-server\n", " tempauth versioned_writes symlink proxy-server\n", 1) +
+		"\n[filter:versioned_writes]\nuse = egg:swift#versioned_writes\nallow_object_versioning = true\n[filter:symlink]\nuse = egg:swift#symlink\n"
 }
 
 func (u *upgrade) login(n int) *session {
