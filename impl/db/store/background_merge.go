@@ -125,12 +125,12 @@ func (d *db) mergeBesideAppends(ctx context.Context, rows []broker.Row) error {
 // log, which has them until they are merged or it is checkpointed. Callers that
 // race with appends and merges use peekPending.
 func (d *db) readPending(from int64, flush func([]broker.Row) error) (rest []broker.Row, end int64, err error) {
-	f, err := d.pool.host.FS.OpenFile(d.pendingFile(), host.ReadOnly, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, from, nil
-	}
+	f, err := d.openPendingToRead()
 	if err != nil {
 		return nil, 0, err
+	}
+	if f == nil {
+		return nil, from, nil
 	}
 	defer f.Close()
 	for end = from; ; {

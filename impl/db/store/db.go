@@ -3,6 +3,7 @@ package store
 import (
 	"container/list"
 	"context"
+	"errors"
 	"io/fs"
 	"path"
 	"slices"
@@ -231,6 +232,18 @@ func (d *db) listsPending() (bool, error) {
 	entries, err := d.pool.host.FS.ReadDir(d.dir)
 	name := path.Base(d.pendingFile())
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == name }), err
+}
+
+// openPendingToRead opens the pending file for reading. It returns nil if the database's directory has none.
+func (d *db) openPendingToRead() (host.File, error) {
+	f, err := d.pool.host.FS.OpenFile(d.pendingFile(), host.ReadOnly, 0)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return f, err
+	}
+	if listed, err := d.listsPending(); !listed {
+		return nil, err
+	}
+	return d.pool.host.FS.OpenFile(d.pendingFile(), host.ReadOnly, 0)
 }
 
 // withAllLocks runs fn with all writers blocked, in this process and in others.

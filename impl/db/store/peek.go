@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"io/fs"
 
 	"apus/impl/db/broker"
 	"apus/impl/host"
@@ -21,11 +20,8 @@ var errPendingChanges = errors.New("the pending file keeps being emptied")
 // peekPending is like readPending for a caller without .lock, and at most one batch. It omits only rows that are appended
 // during the call, or are in the database when it returns.
 func (d *db) peekPending() ([]broker.Row, error) {
-	f, err := d.pool.host.FS.OpenFile(d.pendingFile(), host.ReadOnly, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
+	f, err := d.openPendingToRead()
+	if f == nil || err != nil {
 		return nil, err
 	}
 	defer f.Close()
