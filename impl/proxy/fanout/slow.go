@@ -180,10 +180,11 @@ func (n *Nodes) putSlowLastLocked() {
 // slowReads returns the methods that the read may send to a node, and for which the node is slow. A strong GET asks for
 // votes by HEAD.
 func (n *Nodes) slowReads(node *Node) (methods []string) {
-	if n.Method != http.MethodHead && n.f.paces.isSlow(node.Device, getRequest, n.peersOf(node.Device)) {
+	peers := n.readPeersOf(node.Device)
+	if n.Method != http.MethodHead && n.f.paces.isSlow(node.Device, getRequest, peers) {
 		methods = append(methods, http.MethodGet)
 	}
-	if n.f.paces.isSlow(node.Device, headRequest, n.peersOf(node.Device)) {
+	if n.f.paces.isSlow(node.Device, headRequest, peers) {
 		methods = append(methods, http.MethodHead)
 	}
 	return methods
@@ -232,6 +233,16 @@ func (n *Nodes) peersOf(device *ring.Device) []*ring.Device {
 		return n.primaries
 	}
 	return slices.DeleteFunc(slices.Clone(n.primaries), elsewhere)
+}
+
+// readPeersOf is like peersOf for a read. The only replica in the proxy's region is compared with the distant ones,
+// since distance cannot explain that it is slower than they are.
+func (n *Nodes) readPeersOf(device *ring.Device) []*ring.Device {
+	peers := n.peersOf(device)
+	if len(peers) == 1 && n.f.locator.locate(n.ring).distance(device) < elsewhere {
+		return n.primaries
+	}
+	return peers
 }
 
 // lags reports whether a device is slow for any kind of request.

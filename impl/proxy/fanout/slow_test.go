@@ -68,6 +68,16 @@ func TestReadsAvoidASlowDeviceUntilItRecovers(t *testing.T) {
 	}
 }
 
+func TestReadsAvoidTheOnlyReplicaOfTheirRegionIfItIsSlow(t *testing.T) {
+	run(t, func(t *testing.T, w *cluster) {
+		w.ring.Slots()[1].Region, w.ring.Slots()[2].Region = 2, 3
+		w.f.locator.machine = addresses{w.ring.Slots()[0].IP}
+		w.respondAfter(slowResponse, 20*fastResponse, 20*fastResponse)
+		repeatFor(4*time.Second, 10*time.Millisecond, func() { w.readInOrder() })
+		require.False(t, w.readInOrder())
+	})
+}
+
 func TestReadsStayIfAllDevicesAreSlow(t *testing.T) {
 	run(t, func(t *testing.T, w *cluster) {
 		w.respondAfter(slowResponse, slowResponse, slowResponse)
