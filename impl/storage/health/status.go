@@ -6,6 +6,7 @@ import (
 	"math"
 	"path"
 	"slices"
+	"sync"
 
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
@@ -71,30 +72,42 @@ func (s *Scanner) ReadPackedStatus(h *host.Host, d devices.Config, kind Kind, po
 	if err != nil {
 		return a, err
 	}
-	for _, e := range entries {
-		disk := s.unlessHung(h, e.Name(), func() *DeviceStatus {
-			switch err := d.Check(h, e.Name()); {
-			case errors.Is(err, devices.ErrName), errors.Is(err, host.ErrNotDir):
-				return nil
-			case err != nil:
-				return &DeviceStatus{Unusable: err.Error(), Refusal: devices.RefusalOf(err)}
-			}
-			disk := readDeviceStatus(h, path.Join(d.Root, e.Name()), kind, policy, voters)
-			if kind == Objects {
-				disk.AsyncPendings = readAsyncPendings(h.FS, path.Join(d.Root, e.Name(), indexed("async_pending", policy)), query)
-			}
-			if st, err := h.FS.StatFS(disk.Path); err == nil {
-				disk.Full = st.Avail == 0 || !d.Reserve.Left(st, 1) || st.Files > 0 && st.FilesFree == 0
-				disk.Space = spaceOf(h.FS, disk.Path, st, d.Reserve)
-			}
-			return &disk
+	var scans sync.WaitGroup
+	disks := make([]*DeviceStatus, len(entries))
+	for i, e := range entries { // all at once, so that the devices that hang use up the client's time only once
+		scans.Go(func() {
+			disks[i] = s.unlessHung(h, e.Name(), func() *DeviceStatus { return scanDevice(h, d, e.Name(), kind, policy, voters, query) })
 		})
-		if disk != nil {
-			a.Devices[e.Name()] = *disk
+	}
+	scans.Wait()
+	for i, e := range entries {
+		if disks[i] != nil {
+			a.Devices[e.Name()] = *disks[i]
 		}
 	}
 	a.Now = float64(h.Clock.Now().UnixMicro()) / 1e6 // last, or Shift would add the duration of the scan to all times
 	return a, nil
+}
+
+// scanDevice returns nil if name is not that of a device. query has run since the start of the request.
+func scanDevice(
+	h *host.Host, d devices.Config, name string, kind Kind, policy int, voters *voterindex.Cache, query host.Stopwatch,
+) *DeviceStatus {
+	switch err := d.Check(h, name); {
+	case errors.Is(err, devices.ErrName), errors.Is(err, host.ErrNotDir):
+		return nil
+	case err != nil:
+		return &DeviceStatus{Unusable: err.Error(), Refusal: devices.RefusalOf(err)}
+	}
+	disk := readDeviceStatus(h, path.Join(d.Root, name), kind, policy, voters)
+	if kind == Objects {
+		disk.AsyncPendings = readAsyncPendings(h.FS, path.Join(d.Root, name, indexed("async_pending", policy)), query)
+	}
+	if st, err := h.FS.StatFS(disk.Path); err == nil {
+		disk.Full = st.Avail == 0 || !d.Reserve.Left(st, 1) || st.Files > 0 && st.FilesFree == 0
+		disk.Space = spaceOf(h.FS, disk.Path, st, d.Reserve)
+	}
+	return &disk
 }
 
 func readDeviceStatus(h *host.Host, device string, kind Kind, policy int, voters *voterindex.Cache) (d DeviceStatus) {
