@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -68,6 +69,14 @@ type Webhook struct {
 	fault  Fault
 	// hangsIn is the bucket on whose next event the webhook hangs, or "".
 	hangsIn string
+	sender  string // the IP address from which the last event has come
+}
+
+// Sender returns the IP address from which the last event has come, or "".
+func (h *Webhook) Sender() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.sender
 }
 
 // HangOnce makes the webhook hang on the next event of a bucket, whatever it does with others.
@@ -114,6 +123,7 @@ func (h *Webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	e, err := parse(body)
 	h.mu.Lock()
+	h.sender, _, _ = net.SplitHostPort(r.RemoteAddr) // the server has set it
 	fault := h.fault
 	if (fault == Rejects || fault == LosesResponses) && h.Rand.IntN(3) == 0 {
 		fault = ""

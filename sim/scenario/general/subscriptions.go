@@ -64,7 +64,7 @@ func (s *subscription) disturbReliable() {
 			r.world.Mark("events: a target hangs on one event")
 		}
 	default:
-		s.isCutOff = r.cutOffProxy(s.rng, hook.Addr, fmt.Sprintf("the target %s in %s", reliable, b.Name))
+		s.isCutOff = r.cutOffProxy(s.rng, hook.Addr, hook.Sender(), fmt.Sprintf("the target %s in %s", reliable, b.Name))
 	}
 }
 

@@ -160,10 +160,14 @@ func (r *run) proxyIPs() (ips []string) {
 }
 
 // cutOffProxy keeps one of several proxies from connecting to an address, until reconnectProxy. It reports whether it has.
-func (r *run) cutOffProxy(rng *rand.Rand, addr, what string) bool {
+// Only the proxy with the target's lease notices, so it prefers the one with the IP address sender, which may be empty.
+func (r *run) cutOffProxy(rng *rand.Rand, addr, sender, what string) bool {
 	ips := r.proxyIPs()
 	if len(ips) < 2 {
 		return false
+	}
+	if slices.Contains(ips, sender) {
+		ips = []string{sender}
 	}
 	to := netip.MustParseAddrPort(addr)
 	rule := simnet.Rule{Kind: pick(rng, simnet.Refuse, simnet.Blackhole), From: pick(rng, ips...), To: to.Addr().String(), Port: int(to.Port())}
