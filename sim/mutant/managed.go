@@ -15,6 +15,8 @@ func managedBugs() []Mutant {
 			Edit{"impl/lib/caspaxos/substitutes.go", "if !slices.Contains(primaries, m.ID) && usable(m.ID) {", "if !slices.Contains(primaries, m.ID) && usable(m.ID) && m.ID < 0 {"}),
 		foundBy("default", "managed-repair-drops-voter", "self-repair takes a device out of the ring before its successors vote, so its return does not end the risk of an outage", "model/unavailable",
 			Edit{"impl/cluster/reconcile/hold.go", "r.targets[i].Hold = hold", "r.targets[i].Hold = hold[:0]"}),
+		foundWith("managed", "change=return", "managed-takeover-waits-for-pass", "a takeover stays unfinished until the next pass, so the incumbent's return does not make up for another failure", "model/unavailable",
+			Edit{"impl/storage/voterindex/takeovers.go", "range index.Changed(t.seen) {", "range index.Changed(index) {"}),
 		foundWith("managed", "change=join", "managed-rebalances-twice", "a step rebalances twice, and moves two replicas of a partition", "managed/two replicas",
 			Edit{"impl/cluster/reconcile/step.go", "\t_, failed := b.Rebalance(", "\tif !rebuilds {\n\t\t_, _ = b.Rebalance(builder.SeedNumber(0))\n\t\tb.PretendMinPartHoursPassed()\n\t}\n\t_, failed := b.Rebalance("},
 			Edit{"impl/cluster/reconcile/step.go", "moved += n; n > 1 {", "moved += n; n < 0 {"}),

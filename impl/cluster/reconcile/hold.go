@@ -16,9 +16,7 @@ import (
 //  2. Once the survivors have copied all data, the voters may take over from it (caspaxos.MetaGivenUp).
 //  3. Once no partition depends on it, it is removed.
 
-func isHeld(d *ring.Device) bool {
-	return d.Meta == caspaxos.MetaAway || d.Meta == caspaxos.MetaGivenUp
-}
+func isHeld(d *ring.Device) bool { return caspaxos.IsHeld(d.Meta) }
 
 // holdFailed sets Target.Hold for the next step of a ring that has passed the gate. It returns a Wait if the ring has failed
 // devices, and all of them wait for the voters.

@@ -187,7 +187,7 @@ func (p *pass) maintainer(ctx context.Context, self *ring.Device, partition uint
 			a, err := p.voters(self).Vote(partitionName(partition), req)
 			return a, err == nil
 		}
-		if addr := p.ring.Slots()[id].ReplicationAddr(); !down[addr] {
+		if addr := p.ring.Slots()[id].ReplicationAddr(); !down[addr] || req.Probe {
 			a, ok, down[addr] = p.requestVote(ctx, id, partition, req)
 		}
 		return a, ok

@@ -140,6 +140,9 @@ func (r *Replicator) Run(ctx context.Context) error {
 	defer pool.Close()
 	if r.hasVoters() {
 		panics.Run(r.host.Log, "a pass", func() { r.bootstrapVoters(ctx) })
+		var watcher panics.WaitGroup
+		defer watcher.Wait()
+		watcher.Go(func() { r.watchTakeovers(ctx, pool) })
 	}
 	sweep.Every(ctx, r.interval, r.host.Log, r.events, func() error {
 		err := r.runPass(ctx, pool)

@@ -118,11 +118,13 @@
 //
 // An incumbent that does not respond stays a member, so that it votes as soon as it returns. After [MaxAbsence], or when the
 // ring says so ([MetaAway], [MetaGivenUp]), another member takes over. It takes step 2 with its own data, and moves the members
-// as in step 3. A quorum of them then catches up the heir, each in its replicator's next pass.
+// as in step 3, provided that the incumbent still fails a probe.
 //
-// The new configuration names the [Handover] like any other. If the incumbent returns before the heir votes, it therefore retires
-// and catches up the heir alone. Should another member fail in that time, requests fail until the incumbent's replicator has
-// done so.
+// A quorum of the members must then catch up the heir, and until they have, the incumbent's return would not make up for the
+// loss of one of them. So they do it at once ([Maintainer.FinishTakeover]), and not in their replicators' next passes.
+//
+// A member may fail in that moment, while the incumbent is still away. The new configuration names the [Handover] like any other,
+// so the incumbent, when it returns, retires and catches up the heir alone. The partition has no quorum until it has done so.
 //
 // # Growing from one replica
 //

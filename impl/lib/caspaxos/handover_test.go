@@ -26,8 +26,9 @@ type moving struct {
 // absentFor reports the same absence for every device.
 type absentFor time.Duration
 
-func (absentFor) Note(int, bool)               {}
-func (a absentFor) Duration(int) time.Duration { return time.Duration(a) }
+func (absentFor) Note(int, bool)                         {}
+func (a absentFor) Duration(int) time.Duration           { return time.Duration(a) }
+func (absentFor) Probe(_ int, responds func() bool) bool { return responds() }
 
 // move returns a partition with the voters 0, 1 and 2, and the given primaries.
 func move(t *testing.T, primaries ...int) *moving {
@@ -202,6 +203,42 @@ func TestAbsentIncumbentVotesUntilItsHeirHasTheData(t *testing.T) {
 	require.True(t, p.serves())
 }
 
+func TestMembersFinishATakeoverWithoutAPass(t *testing.T) {
+	for victim := range 2 {
+		p := move(t, 0, 1, 3)
+		p.meta[2], p.down[2] = MetaGivenUp, true
+		_, err := p.maintainer(0).Advance(func(int, bool) error { return nil })
+		require.NoError(t, err)
+		for id := range 2 {
+			done, err := p.maintainer(id).FinishTakeover(func(int, bool) error { return io.ErrUnexpectedEOF })
+			require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+			require.False(t, done)
+			done, err = p.maintainer(id).FinishTakeover(func(int, bool) error { return nil })
+			require.NoError(t, err)
+			require.True(t, done)
+		}
+		p.down[victim] = true
+		require.True(t, p.serves(), "device %d fails", victim)
+	}
+}
+
+// A replicator skips a device that has failed earlier in its pass, but that one may have returned since.
+func TestNoTakeoverFromAnIncumbentThatHasReturned(t *testing.T) {
+	p := move(t, 0, 1, 3)
+	p.meta[2] = MetaGivenUp
+	m := p.maintainer(0)
+	send := m.Send
+	m.Send = func(id int, req *Request) (Response, bool) {
+		if id == 2 && !req.Probe {
+			return Response{}, false
+		}
+		return send(id, req)
+	}
+	_, err := m.Advance(func(int, bool) error { return nil })
+	require.NoError(t, err)
+	require.Equal(t, [6]int64{1, 1, 1}, p.epochs())
+}
+
 // The incumbent returns at each request of a takeover, and another member fails.
 func TestIncumbentCompletesATakeover(t *testing.T) {
 	for victim := range 2 {
@@ -302,7 +339,9 @@ func (m *model) replicate(yield func(struct{}) bool) {
 		}
 		return nil
 	}
-	if slices.Contains(maintainer.IDs, self) {
+	if m.rng.IntN(8) == 0 {
+		_, _ = maintainer.FinishTakeover(sync)
+	} else if slices.Contains(maintainer.IDs, self) {
 		lagging, _ := maintainer.Advance(sync)
 		for _, to := range lagging {
 			_, _ = maintainer.CatchUp(to, func() error { return sync(to.ID, false) })

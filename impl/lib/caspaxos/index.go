@@ -93,6 +93,20 @@ func (x *Index) Standing(partition uint32) Standing {
 	return Standing{binary.BigEndian.Uint64(row), binary.BigEndian.Uint64(row[8:])}
 }
 
+// Changed returns the partitions in which the device votes, and has another standing than in an earlier index, which may be nil.
+func (x *Index) Changed(earlier *Index) (partitions []uint32) {
+	if earlier != nil && earlier.Digest == x.Digest {
+		return nil
+	}
+	for i := range x.Len() {
+		p := x.partition(i)
+		if now := x.Standing(p); now != (Standing{}) && now != earlier.Standing(p) {
+			partitions = append(partitions, p)
+		}
+	}
+	return partitions
+}
+
 // IsSteady reports whether all primaries of a partition vote in one configuration, which lists exactly their
 // incarnations. Maintainer.Advance then has nothing to do. Neither can it do anything for the devices that are down,
 // so these need only be members. ids must be in order.

@@ -131,26 +131,35 @@ func (m *Maintainer) poll() *Votes {
 // fences the local promises, because a proposer that holds one may rely on state that the device had
 // before it was wiped. It reports whether the device is now a voter.
 func (m *Maintainer) CatchUp(to Lagging, sync func() error) (joined bool, err error) {
+	resp, err := m.catchUp(to, sync)
+	return resp.Joined, err
+}
+
+// catchUp is like CatchUp, but returns the device's response to the notification. That is the zero value if there is none.
+func (m *Maintainer) catchUp(to Lagging, sync func() error) (Response, error) {
 	assert.That(to.ID != m.Self, "a device does not catch itself up", to.ID)
 	if to.incarnation == "" {
 		a, ok := m.Send(to.ID, &Request{Op: OpInit, By: rand.Text()})
 		if to.incarnation = a.Incarnation; !ok {
-			return false, nil
+			return Response{}, nil
 		}
 	}
 	own, ok := m.Send(m.Self, &Request{Op: OpFence})
 	if !ok || !own.Done || !own.Config.Equal(&to.config) {
-		return false, nil
+		return Response{}, nil
 	}
 	if err := sync(); err != nil {
-		return false, err
+		return Response{}, err
 	}
 	// If local data was discarded meanwhile, the device may have neither that data nor a record of its loss.
 	if now, ok := m.Send(m.Self, &Request{Op: OpQuery}); !ok || now.Incarnation != own.Incarnation || now.Generation != own.Generation {
-		return false, nil
+		return Response{}, nil
 	}
 	a, ok := m.Send(to.ID, &Request{
 		Op: OpCatchUp, From: m.Self, Incarnation: to.incarnation, Config: &to.config, Floor: own.Floor, Promises: own.Promises,
 	})
-	return ok && a.Joined, nil
+	if !ok {
+		return Response{}, nil
+	}
+	return a, nil
 }

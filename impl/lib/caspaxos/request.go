@@ -52,6 +52,8 @@ type Request struct {
 
 	// Timeout, unless zero, shortens the sender's usual one. A device that exceeds it is not taken to be down.
 	Timeout time.Duration `json:"-"`
+	// Probe has the request sent even to a device that the sender takes to be down.
+	Probe bool `json:"-"`
 
 	// ForgetLosses makes OpReset drop the records of discarded objects.
 	ForgetLosses bool `json:"forget_losses,omitempty"`

@@ -23,10 +23,15 @@ const (
 	MetaGivenUp = "apus:given-up" // they take over unless it works
 )
 
+// IsHeld reports whether the meta field of a device says that the ring has it only for its votes.
+func IsHeld(meta string) bool { return meta == MetaAway || meta == MetaGivenUp }
+
 // Absences remembers for how long devices have not responded.
 type Absences interface {
 	Note(id int, responded bool)
 	Duration(id int) time.Duration
+	// Probe returns the result of responds, or false at once if that has just been its result for the device.
+	Probe(id int, responds func() bool) bool
 }
 
 // awaits reports whether a device that has not responded may still return in time.
@@ -34,35 +39,45 @@ func (m *Maintainer) awaits(id int, limit time.Duration) bool {
 	return m.Absences == nil || m.Absences.Duration(id) < limit
 }
 
-// probeTimeout is how long an incumbent that has been given up may take for a write.
-const probeTimeout = time.Second
-
 // givesUp reports whether the members wait no longer for an incumbent to hand its vote over.
-func (m *Maintainer) givesUp(votes *Votes, id int) bool {
+func (m *Maintainer) givesUp(id int) bool {
 	meta := ""
 	if m.Meta != nil {
 		meta = m.Meta(id)
 	}
-	_, responded := votes.Responses[id]
 	switch {
 	case id == m.Self:
 		return false
-	case meta == MetaAway:
-		return !responded && !m.awaits(id, MaxAbsenceInRepair)
-	case meta != MetaGivenUp:
-		return !responded && !m.awaits(id, MaxAbsence)
-	case !responded:
-		return true
+	case meta == MetaAway && m.awaits(id, MaxAbsenceInRepair):
+		return false
+	case !IsHeld(meta) && m.awaits(id, MaxAbsence):
+		return false
 	}
-	a, ok := m.Send(id, &Request{Op: OpFence, Timeout: probeTimeout}) // a frozen or read-only disk still responds to queries
-	return !ok || !a.Done
+	return !m.canVote(id)
+}
+
+// probeTimeout is how long an incumbent that has been given up may take for a write.
+const probeTimeout = time.Second
+
+// canVote asks an incumbent for a write, because a frozen or read-only disk still responds to queries. It also asks one that
+// has failed earlier in the pass: a takeover from an incumbent that has returned would use up the failure that the partition survives.
+func (m *Maintainer) canVote(id int) bool {
+	var resp Response
+	responds := func() (ok bool) {
+		resp, ok = m.Send(id, &Request{Op: OpFence, Timeout: probeTimeout, Probe: true})
+		return ok
+	}
+	if m.Absences == nil {
+		return responds() && resp.Done
+	}
+	return m.Absences.Probe(id, responds) && resp.Done
 }
 
 // takeOver begins the handover of one incumbent that has been given up. It reports whether it has tried to.
 func (m *Maintainer) takeOver(votes *Votes, sync Sync) (tried bool, err error) {
 	for _, heir := range slices.Sorted(maps.Keys(votes.substitutes)) {
 		incumbent := votes.substitutes[heir]
-		if !slices.Contains(votes.stayingWithout(incumbent), m.Self) || !m.givesUp(votes, incumbent) {
+		if !slices.Contains(votes.stayingWithout(incumbent), m.Self) || !m.givesUp(incumbent) {
 			continue
 		}
 		to, ok, err := m.prepareHeir(heir, sync)
@@ -70,12 +85,35 @@ func (m *Maintainer) takeOver(votes *Votes, sync Sync) (tried bool, err error) {
 			return true, err
 		}
 		votes = m.poll() // after the heir's incarnation is known; see Handover.To
-		if id, isHeir := votes.substitutes[heir]; isHeir && id == incumbent && m.givesUp(votes, incumbent) {
+		if id, isHeir := votes.substitutes[heir]; isHeir && id == incumbent && m.givesUp(incumbent) {
 			m.take(OpJoin, Step{OpJoin, m.withHeir(votes, to), m.primariesFirst(votes.stayingWithout(incumbent))})
 		}
 		return true, nil
 	}
 	return false, nil
+}
+
+// FinishTakeover catches up the heir of a handover, if the local device is a member and the heir does not vote yet.
+// It reports whether the local device has nothing left to do for that.
+func (m *Maintainer) FinishTakeover(sync Sync) (done bool, err error) {
+	own, ok := m.Send(m.Self, &Request{Op: OpQuery})
+	if !ok {
+		return false, nil
+	}
+	if !own.Joined || own.Config.Handover == nil {
+		return true, nil
+	}
+	votes, heir := m.poll(), own.Config.Handover.To.ID
+	if votes.Responses[heir].hasJoined(own.Config.Epoch) {
+		return true, nil
+	}
+	lagging, err := m.advance(votes)
+	i := slices.IndexFunc(lagging, func(to Lagging) bool { return to.ID == heir })
+	if i < 0 { // the other members have yet to join, or the heir is down
+		return false, err
+	}
+	resp, err := m.catchUp(lagging[i], func() error { return sync(heir, true) })
+	return resp.Done, err
 }
 
 // stayingWithout returns the voters other than an incumbent. It returns none unless they are a quorum, and no member that

@@ -11,7 +11,6 @@ import (
 	"apus/impl/host"
 	"apus/impl/object/repair"
 	"apus/impl/object/ssync"
-	"apus/impl/policy"
 	"apus/impl/ring"
 	"apus/impl/storage/diskfile"
 	"apus/impl/storage/health"
@@ -29,7 +28,7 @@ type pass struct {
 func (r *Reconstructor) run(ctx context.Context, all *repair.Pass) (complete bool) {
 	r.cycle = (r.cycle + 1) % surveyEvery
 	p := &pass{Reconstructor: r, Pass: all, cycle: r.cycle}
-	jobs := slices.DeleteFunc(p.Collect(ctx, policy.ErasureCoding), func(j *repair.Job) bool {
+	jobs := slices.DeleteFunc(p.Collect(ctx), func(j *repair.Job) bool {
 		return p.handoffsOnly && !j.Handoff
 	})
 	defer p.StartProgress(ctx, len(jobs))()
@@ -60,16 +59,21 @@ type partitionSync struct {
 	sentAll      bool // a handoff has sent all its data, except to the devices that it has marked as unknown
 }
 
+func (p *pass) newPartitionSync(j *repair.Job) *partitionSync {
+	w := &partitionSync{pass: p, Job: j, nodes: j.Ring.Primaries(j.Part), localIndex: diskfile.NoFragment, comparison: p.Comparison(j)}
+	if at := positionOf(w.nodes, j.Self); at >= 0 {
+		w.localIndex = j.Policy.EC.Index(at)
+	}
+	return w
+}
+
 func (p *pass) processJob(ctx context.Context, j *repair.Job) {
 	if !j.Deferred {
 		p.Stats.ForDevice(j.Self.Device).Attempted.Add(1)
 	}
 	watch := host.StartStopwatch()
 	defer func() { p.Stats.Took(watch.Elapsed()) }()
-	w := &partitionSync{pass: p, Job: j, nodes: j.Ring.Primaries(j.Part), localIndex: diskfile.NoFragment, comparison: p.Comparison(j)}
-	if at := positionOf(w.nodes, j.Self); at >= 0 {
-		w.localIndex = j.Policy.EC.Index(at)
-	}
+	w := p.newPartitionSync(j)
 	if !p.Mounted(ctx, j) {
 		p.Stats.ForDevice(j.Self.Device).Failed(repair.Others(w.nodes, j.Self)...)
 		return

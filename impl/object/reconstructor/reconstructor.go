@@ -51,6 +51,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/ec"
 	"apus/impl/object/repair"
+	"apus/impl/policy"
 )
 
 // Reconstructor is the object-reconstructor daemon.
@@ -76,6 +77,10 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings repair.Ring
 		if r.codes[p.Index], err = r.code(p.EC); err != nil {
 			return nil, err
 		}
+	}
+	cfg.PolicyType = policy.ErasureCoding
+	cfg.SyncOf = func(p *repair.Pass, j *repair.Job) repair.SyncFunc {
+		return (&pass{Reconstructor: r, Pass: p}).newPartitionSync(j).syncFully
 	}
 	r.Daemon = repair.New(h, sw, opts, rings, ev, cfg, r.run)
 	return r, nil

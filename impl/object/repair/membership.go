@@ -163,7 +163,11 @@ func (p *Pass) requestVote(ctx context.Context, j *Job, id int, req *caspaxos.Re
 	}
 	ctx, cancel := req.Context(ctx)
 	defer cancel()
-	resp, err := p.Request(ctx, j.Ring.Slots()[id], &backend.Request{
+	send := p.Request
+	if req.Probe {
+		send = p.requestAnyway
+	}
+	resp, err := send(ctx, j.Ring.Slots()[id], &backend.Request{
 		Method: caspaxos.MethodVote, Path: strconv.FormatUint(uint64(j.Part), 10), Body: bytes.NewReader(body), ContentLength: int64(len(body)),
 	}, j.Policy.Index)
 	if err != nil {

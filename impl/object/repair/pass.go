@@ -109,12 +109,12 @@ func (p *Pass) Work(ctx context.Context, jobs []*Job, do func(context.Context, *
 	return p.work(ctx, jobs, do) && p.work(ctx, p.takeDeferred(), do)
 }
 
-// Collect lists, in random order, the local partitions of all policies of the given type.
-func (p *Pass) Collect(ctx context.Context, policyType policy.Type) (jobs []*Job) {
+// Collect lists, in random order, the local partitions of all policies that the daemon serves.
+func (p *Pass) Collect(ctx context.Context) (jobs []*Job) {
 	d := p.daemon
 	var choice sweep.Available
 	for _, pol := range d.Swift.Policies.All() {
-		if pol.Type != policyType {
+		if pol.Type != d.PolicyType {
 			continue
 		}
 		choice.Policies = append(choice.Policies, pol.Index)

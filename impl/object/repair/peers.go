@@ -86,6 +86,11 @@ func (p *Pass) Request(ctx context.Context, d *ring.Device, req *backend.Request
 	if p.Unresponsive(d) {
 		return nil, ErrUnresponsive
 	}
+	return p.requestAnyway(ctx, d, req, policy)
+}
+
+// requestAnyway is like Request, but does not skip an unresponsive device.
+func (p *Pass) requestAnyway(ctx context.Context, d *ring.Device, req *backend.Request, policy int) (*web.Response, error) {
 	req.Addr = d.ReplicationAddr()
 	req.Path = "/" + d.Device + "/" + req.Path
 	if req.Header == nil {

@@ -64,6 +64,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/panics"
 	"apus/impl/object/ssync"
+	"apus/impl/policy"
 	"apus/impl/ring"
 	"apus/impl/storage/devices"
 	"apus/impl/storage/diskfile"
@@ -140,11 +141,13 @@ const defaultPort = 6200
 func (d *Daemon) Run(ctx context.Context) error {
 	d.Log(ctx, slog.LevelInfo, d.Messages.DaemonMode)
 	d.continuous = true
+	awaitWatchers := d.startWatching(ctx)
 	for ctx.Err() == nil {
 		d.Log(ctx, slog.LevelInfo, d.Messages.PassStarted)
 		panics.Run(d.Host.Log, "a pass", func() { d.pass(ctx, sweep.Overrides{}, d.Messages.PassComplete) })
 		_ = host.Sleep(ctx, d.Interval)
 	}
+	awaitWatchers()
 	d.lockups.goroutines.Wait()
 	return d.Disks.Close()
 }
@@ -157,12 +160,17 @@ func (d *Daemon) Once(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// pass makes one pass and logs its duration in minutes with doneFormat.
-func (d *Daemon) pass(ctx context.Context, o sweep.Overrides, doneFormat string) {
-	p := &Pass{
+// newPass returns a pass, whose Client the caller must close.
+func (d *Daemon) newPass(o sweep.Overrides) *Pass {
+	return &Pass{
 		Overrides: o, Watch: host.StartStopwatch(), daemon: d,
 		Client: backend.New(d.Host.NodeNet(), backend.Config{ConnTimeout: d.ConnTimeout, NodeTimeout: d.HTTPTimeout}),
 	}
+}
+
+// pass makes one pass and logs its duration in minutes with doneFormat.
+func (d *Daemon) pass(ctx context.Context, o sweep.Overrides, doneFormat string) {
+	p := d.newPass(o)
 	defer p.Client.Close()
 	complete := d.runPass(ctx, p)
 	elapsed := p.Watch.Elapsed()
@@ -195,6 +203,10 @@ type Config struct {
 	LockupTimeout time.Duration
 	AnyPort       bool // a ring device with a local address is local, whatever its port
 
+	// PolicyType is the type of the policies that the daemon serves.
+	PolicyType policy.Type
+	// SyncOf returns the function that catches up the voters of a job's partition.
+	SyncOf func(*Pass, *Job) SyncFunc
 	// Messages are the daemon's own log lines.
 	Messages Messages
 	// Agent is the User-Agent in requests to other nodes.

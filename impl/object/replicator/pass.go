@@ -9,7 +9,6 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/object/repair"
-	"apus/impl/policy"
 )
 
 // listEvery is the number of passes in which every partition's suffixes are listed once.
@@ -33,7 +32,7 @@ type pass struct {
 func (r *Replicator) run(ctx context.Context, all *repair.Pass) (complete bool) {
 	r.cycle = (r.cycle + 1) % listEvery
 	p := &pass{Replicator: r, Pass: all, cycle: r.cycle}
-	jobs := p.Collect(ctx, policy.Replication)
+	jobs := p.Collect(ctx)
 	p.planPacking(jobs)
 	defer p.StartProgress(ctx, len(jobs))()
 	if !p.handoffsFirst {

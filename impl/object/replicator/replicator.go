@@ -51,6 +51,7 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/object/repair"
+	"apus/impl/policy"
 )
 
 // Replicator is the object-replicator daemon.
@@ -73,6 +74,10 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings repair.Ring
 	cfg := repair.ReadConfig(opts, h, "replicator_workers", repair.ReplicatorMessages())
 	cfg.Agent = "object-replicator"
 	r := &Replicator{options: readOptions(opts, h, sw.NodeTLS.Mode), cycle: rand.IntN(listEvery)}
+	cfg.PolicyType = policy.Replication
+	cfg.SyncOf = func(p *repair.Pass, j *repair.Job) repair.SyncFunc {
+		return (&update{pass: &pass{Replicator: r, Pass: p}, Job: j, stats: &repair.Counters{}}).syncFully
+	}
 	r.Daemon = repair.New(h, sw, opts, rings, ev, cfg, r.run)
 	return r, nil
 }

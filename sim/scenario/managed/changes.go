@@ -36,7 +36,7 @@ func allChanges() []*change {
 		{name: "lock-out", begin: (*Operator).lockOut, weight: 1, losesReplica: true},
 		{name: "drain", begin: (*Operator).drain, weight: 1, machines: 4, shrinks: true},
 		{name: "remove", begin: (*Operator).remove, weight: 1, machines: 4, shrinks: true},
-		{name: "return", begin: (*Operator).returnDuringRepair, weight: 4, machines: 4, shrinks: true, losesReplica: true},
+		{name: "return", begin: (*Operator).returnDuringRepair, weight: 10, machines: 4, shrinks: true, losesReplica: true},
 		{name: "discard", begin: (*Operator).discardDisk, weight: 1, losesReplica: true},
 		{name: "broken-disk", begin: (*Operator).breakDisk, weight: 1, machines: 4, shrinks: true, losesReplica: true},
 		{name: "maintenance", begin: (*Operator).maintain, weight: 1, machines: 4, losesReplica: true, quick: true},

@@ -33,10 +33,6 @@ func (o *Operator) returnDuringRepair(ctx context.Context, rng *rand.Rand) {
 		bringBack()
 		o.note("%s works again", m.name)
 		o.sleep(retryTime + between(rng, 0, pick(rng, time.Second, time.Second, 10*time.Second, time.Minute)))
-		if o.owesHandover(m) {
-			end := o.clients.Outage("power-cut", "")
-			o.spawn(&o.tasks, func() { o.awaitHandovers(ctx, m); end() })
-		}
 		o.failAnother(ctx, rng, m)
 	})
 }
@@ -145,8 +141,8 @@ func (o *Operator) checkRemedies(ctx context.Context, on *machine) {
 	}
 }
 
-// owesHandover reports whether the voters of a partition have taken over from a device of m, and its heir does not vote yet. That
-// partition does not survive another failure until m has caught up the heir; see "An incumbent that is away" in package caspaxos.
+// owesHandover reports whether the voters of a partition have taken over from a device of m, and its heir does not vote yet. If a second
+// machine has failed in that moment, the partition has no quorum until m has caught up the heir; see "An incumbent that is away" in package caspaxos.
 func (o *Operator) owesHandover(m *machine) bool {
 	for _, spec := range o.history.latest().Rings {
 		r := o.history.rings[spec.Name]
