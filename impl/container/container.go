@@ -63,6 +63,15 @@ func readSavedHeaders(opts *config.Section) map[string]bool {
 	}
 }
 
+// checkVersionsLocation returns an error response if the proxy relies on an X-Versions-Location that would not be stored.
+func (s *Server) checkVersionsLocation(req *web.Request) *web.Response {
+	if req.Header[swift.BackendRequireVersions] == nil || s.savedHeaders["x-versions-location"] {
+		return nil
+	}
+	return web.Plain(http.StatusPreconditionFailed, "This cluster does not support the header X-Versions-Location. Its proxies need "+
+		"allow_versioned_writes = true in the filter versioned_writes, or its container servers allow_versions = true.")
+}
+
 // New reads the options devices, mount_check, fallocate_reserve,
 // replication_server, conn_timeout, node_timeout, allowed_sync_hosts,
 // allow_versions and swift_dir.
@@ -136,6 +145,9 @@ func (s *Server) parseWrite(req *web.Request, maxSegments int) (c writeRequest, 
 		return c, errResp
 	}
 	if req.Method == http.MethodPut || req.Method == http.MethodPost {
+		if errResp = s.checkVersionsLocation(req); errResp != nil {
+			return c, errResp
+		}
 		if errResp = s.checkSyncTo(req); errResp != nil {
 			return c, errResp
 		}

@@ -109,6 +109,7 @@ func TestMissingFeaturesAreRefused(t *testing.T) {
 			remedy          string
 		}{
 			{"PUT /c2", "X-Versions-Location: old", 412, "allow_versioned_writes"},
+			{"POST /c", "X-Versions-Location: old", 412, "allow_versions = true"},
 			{"POST /c", "X-History-Location: old", 412, "allow_versioned_writes"},
 			{"POST /c", "X-Versions-Enabled: true", 400, "allow_object_versioning"},
 			{"GET /c?versions", "", 400, "allow_object_versioning"},
@@ -144,5 +145,24 @@ func TestMissingFeaturesAreRefused(t *testing.T) {
 			require.Contains(t, got.Body, tt.remedy, "%s %s", tt.request, tt.header)
 		}
 		require.Equal(t, http.StatusNotFound, c.Do("HEAD", "/v1/a/c2", "").Status)
+	})
+}
+
+// Without allow_versioned_writes, the container servers' allow_versions decides, as in Swift.
+func TestAllowVersionsOfContainerServers(t *testing.T) {
+	const location = "X-Versions-Location"
+	allow := func(l *layout.Cluster) { l.Container = append(l.Container, "allow_versions = true") }
+	trial.Run(t, 3, allow, func(t *testing.T, c *trial.Cluster) {
+		c.Must("PUT", "/v1/a/old", "")
+		c.Must("PUT", "/v1/a/c", "", location, "old")
+		require.Equal(t, "old", c.Must("HEAD", "/v1/a/c", "").Header.Get(location))
+		c.Must("PUT", "/v1/a/c/o", "one")
+		c.Must("PUT", "/v1/a/c/o", "two")
+		c.Must("DELETE", "/v1/a/c/o", "")
+		require.Equal(t, "one", c.Must("GET", "/v1/a/c/o", "").Body)
+
+		require.Equal(t, http.StatusPreconditionFailed, c.Do("POST", "/v1/a/c", "", "X-History-Location", "old").Status)
+		c.Must("POST", "/v1/a/c", "", "X-Remove-Versions-Location", "x")
+		require.Empty(t, c.Must("HEAD", "/v1/a/c", "").Header.Get(location))
 	})
 }

@@ -111,6 +111,9 @@ const (
 	BackendCondition = "X-Backend-Condition"
 )
 
+// BackendRequireVersions makes a container server without allow_versions refuse a write, instead of dropping its X-Versions-Location.
+const BackendRequireVersions = "X-Backend-Require-Versions-Location"
+
 // Static large objects and S3 multipart uploads.
 const (
 	// BackendSloMinSegmentSize makes the slo filter reject smaller segments, except the last.

@@ -1,7 +1,6 @@
 package apicheck
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,7 +14,6 @@ import (
 type feature struct {
 	section string // of /info; a filter registers it if it provides the feature
 	needs   string // what the operator must add
-	status  int    // of the refusal, if not 400
 	uses    []use
 }
 
@@ -44,13 +42,10 @@ const (
 // Some headers are missing on purpose. The filters copy and dlo are in every pipeline. The storage nodes and their
 // daemons implement expiry and container sync. TempURL keys are stored in any case, and a signed URL or form that no filter
 // verifies gets 401. With multipart-manifest=get and symlink=get, the proxy app returns what the client has asked for.
+// Package legacy refuses X-Versions-Location and X-History-Location itself, because the container servers may have a say.
 func features() []feature {
 	reads, sets := []string{"GET", "HEAD"}, []string{"PUT", "POST"}
 	return []feature{
-		{section: "versioned_writes", needs: "allow_versioned_writes = true in the filter versioned_writes", status: http.StatusPreconditionFailed, uses: []use{
-			{on: container, methods: sets, header: "X-Versions-Location", asks: isSet},
-			{on: container, methods: sets, header: "X-History-Location", asks: isSet},
-		}},
 		{section: "object_versioning", needs: "allow_object_versioning = true in the filter versioned_writes", uses: []use{
 			{on: container, methods: sets, header: "X-Versions-Enabled", asks: config.Truth},
 			{on: container, methods: []string{"GET"}, parameter: "versions", asks: always},
@@ -117,7 +112,7 @@ func (f *filter) checkFeatures(req *web.Request, path swift.Path) *web.Response 
 			}
 			asked := u.find(req)
 			if asked != "" && f.capabilities.Public()[feature.section] == nil {
-				return web.Plain(cmp.Or(feature.status, http.StatusBadRequest),
+				return web.Plain(http.StatusBadRequest,
 					"This cluster does not support %s. Its proxies need %s.", asked, feature.needs)
 			}
 		}

@@ -20,16 +20,27 @@ const (
 	modeSysmeta     = "X-Container-Sysmeta-Versions-Mode"
 )
 
-// serveContainer translates the versioning setting between its public headers and sysmeta.
-// Unless the mode is Allowed, package apicheck lets clients only remove it.
+// serveContainer refuses a setting that would have no effect, and translates others between their public headers and sysmeta.
+// A setting can be removed in every mode.
 func (f *filter) serveContainer(ctx context.Context, client *web.Request, path swift.Path) *web.Response {
+	if setsArchive(client, historyHeader) && f.mode != Allowed {
+		return unsupported(historyHeader)
+	}
+	if setsArchive(client, stackHeader) && f.mode == Forbidden {
+		return unsupported(stackHeader)
+	}
+	if f.mode == ByContainer {
+		return f.leaveToContainerServers(ctx, client, path)
+	}
 	req := *client
 	req.Header = client.Header.Clone()
 	if errResp := translate(req.Header); errResp != nil {
 		return errResp
 	}
-	if errResp := f.refuseSecondKind(ctx, &req, path); errResp != nil {
-		return errResp
+	if setsArchive(&req, locationSysmeta) {
+		if errResp := f.checkNewArchive(ctx, &req, path); errResp != nil {
+			return errResp
+		}
 	}
 	resp := f.next.Serve(ctx, &req)
 	if location := resp.Header.Get(locationSysmeta); location != "" {
@@ -42,13 +53,33 @@ func (f *filter) serveContainer(ctx context.Context, client *web.Request, path s
 	return resp
 }
 
-// refuseSecondKind returns an error response if a request would give an archive to a container with object versioning. The
-// archive cannot hold the links to its versions, so that no object could be overwritten any more.
-func (f *filter) refuseSecondKind(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
-	sets := req.Method == http.MethodPut || req.Method == http.MethodPost
-	if !sets || req.Header.Get(locationSysmeta) == "" {
-		return nil
+// setsArchive reports whether a request gives a container an archive with a header.
+func setsArchive(req *web.Request, header string) bool {
+	return (req.Method == http.MethodPut || req.Method == http.MethodPost) && req.Header.Get(header) != ""
+}
+
+func unsupported(header string) *web.Response {
+	return web.Plain(http.StatusPreconditionFailed, "This cluster does not support the header %s. "+
+		"Its proxies need allow_versioned_writes = true in the filter versioned_writes.", header)
+}
+
+// leaveToContainerServers passes X-Versions-Location on. Only the container servers know whether they will store it.
+func (f *filter) leaveToContainerServers(ctx context.Context, client *web.Request, path swift.Path) *web.Response {
+	if !setsArchive(client, stackHeader) {
+		return f.next.Serve(ctx, client)
 	}
+	if errResp := f.checkNewArchive(ctx, client, path); errResp != nil {
+		return errResp
+	}
+	req := *client
+	req.Header = client.Header.Clone()
+	req.Header.Set(swift.BackendRequireVersions, "true")
+	return f.next.Serve(ctx, &req)
+}
+
+// checkNewArchive returns an error response if a container's other settings keep it from using an archive. With object versioning,
+// the archive could not hold the links to its versions, so that no object could be overwritten any more.
+func (f *filter) checkNewArchive(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	if denial := info.AuthorizeWrite(ctx, f.next, req); denial != nil {
 		return denial
 	}
@@ -58,6 +89,9 @@ func (f *filter) refuseSecondKind(ctx context.Context, req *web.Request, path sw
 	}
 	if have.VersionsContainer() != "" || config.Truth(req.Header.Get("X-Versions-Enabled")) {
 		return web.Plain(http.StatusBadRequest, "A container that has had X-Versions-Enabled cannot have X-Versions-Location or X-History-Location.")
+	}
+	if f.mode == ByContainer && have.Sysmeta["versions-location"] != "" { // it takes precedence, and is disabled in this mode
+		return unsupported(stackHeader)
 	}
 	return nil
 }

@@ -40,8 +40,8 @@ type Mode int
 
 // Modes.
 const (
-	// ByContainer applies if the option is unset. Containers whose setting predates the option
-	// remain versioned.
+	// ByContainer applies if the option is unset. X-Versions-Location is then stored as it is,
+	// by container servers that have allow_versions.
 	ByContainer Mode = iota
 	Allowed
 	Forbidden
@@ -76,9 +76,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	switch {
 	case !ok || path.IsAccount():
 	case path.IsContainer():
-		if f.mode != ByContainer {
-			return f.serveContainer(ctx, req, path)
-		}
+		return f.serveContainer(ctx, req, path)
 	case req.Method == http.MethodPut || req.Method == http.MethodDelete:
 		return f.serveObject(ctx, req, version, path)
 	}

@@ -435,6 +435,30 @@ func TestAllowVersionedWritesOption(t *testing.T) {
 	}
 }
 
+func TestSettingsThatWouldHaveNoEffect(t *testing.T) {
+	const stack, history = "X-Versions-Location", "X-History-Location"
+	for _, tt := range []struct {
+		options, stored, header string
+		status                  int
+	}{
+		{"allow_versioned_writes = false", "", stack, 412},
+		{"allow_versioned_writes = false", "", history, 412},
+		{"", "", history, 412},
+		{"", "", stack, 201},
+		{"", "X-Container-Sysmeta-Versions-Location", stack, 412},
+		{"", "X-Container-Sysmeta-Versions-Container", stack, 400},
+	} {
+		w := newUntrackedFixture(t, "")
+		f, _ := filtertest.Filter(t, versionedwrites.New, nil, tt.options, nil)
+		w.h = f(w.Store)
+		if tt.stored != "" {
+			w.Set("c", tt.stored, "other")
+		}
+		w.do(tt.status, "POST", "c", "", tt.header, "arch")
+		w.do(201, "POST", "c", "", tt.header, "")
+	}
+}
+
 func TestSettings(t *testing.T) {
 	const stack, history = "X-Versions-Location", "X-History-Location"
 	for _, tt := range []struct {
