@@ -94,12 +94,9 @@ func (l *lookUp) Bucket(on effect.Target) (Bucket, error) {
 	name, _ := objectlock.BucketOf(on.Bucket)
 	have := info.Container(l.ctx, l.Next, l.req, on.Account, name)
 	if l.who.Class == IAM || l.countsAllows() && have.Sysmeta[PolicyKey] != "" {
-		confirmed := info.ConfirmedContainer(l.ctx, l.Next, l.req, on.Account, name)
-		if confirmed.Status < http.StatusInternalServerError || !l.ownerReads() { // otherwise the policy of one replica binds
-			have = confirmed
-		}
+		have = info.ConfirmedContainer(l.ctx, l.Next, l.req, on.Account, name)
 	}
-	if have.Status >= http.StatusInternalServerError && !l.ownerReads() {
+	if have.Status >= http.StatusInternalServerError {
 		return Bucket{}, errUnavailable
 	}
 	bucket := l.Settings.Of(name, have, l.req.Meta.Log)
@@ -107,12 +104,6 @@ func (l *lookUp) Bucket(on effect.Target) (Bucket, error) {
 		bucket.Policy = nil
 	}
 	return bucket, nil
-}
-
-// ownerReads reports whether the request is a read by an owner who could also remove the policy.
-func (l *lookUp) ownerReads() bool {
-	isOwner := l.who.Class != IAM && l.req.Owner && !l.refused
-	return isOwner && !effect.Writes(l.req.Method)
 }
 
 // Conditions implements [Facts].

@@ -64,7 +64,7 @@ func (a *authorizer) settingsOf(bucket string) (access.Bucket, error) {
 			settings.Policy = nil
 		}
 		return settings, nil
-	case hasErrorCode(err, s3err.NoSuchBucket), c.ownerReads(): // the owner could remove the policy anyway
+	case hasErrorCode(err, s3err.NoSuchBucket):
 		return access.Bucket{}, nil
 	}
 	return access.Bucket{}, s3err.ServiceUnavailable.WithReason("policy")

@@ -92,6 +92,31 @@ func TestOwnerIsUnknownIfTheLookupOfTheBucketFails(t *testing.T) {
 	w.withKey(503, "tester", "GET", "/bucket", "X-Amz-Expected-Bucket-Owner", "test:guest")
 }
 
+// A failed lookup is not cached, so a later one of the same request can succeed.
+func TestDenyBindsOwnerWhileLookupsFail(t *testing.T) {
+	w := newSwiftACLWorld(t)
+	w.putPolicy(rule("Deny", "GetObject"), rule("Deny", "ListBucket"))
+	for failures := 1; failures <= 4; failures++ {
+		for api, read := range map[string]func() int{
+			"Swift":         func() int { return w.native("tester", "GET", "/v1/a/bucket/o") },
+			"Swift listing": func() int { return w.native("tester", "GET", "/v1/a/bucket") },
+			"S3":            func() int { return w.as("tester", "GET", "/bucket/o", "").Status },
+		} {
+			left := failures
+			w.Fail = func(req *web.Request) int {
+				if !swiftPath(req).IsContainer() || !info.IsLookup(req) || left == 0 {
+					return 0
+				}
+				left--
+				return 503
+			}
+			if got := read(); got != 403 && got != 503 {
+				t.Errorf("%s, after %d failed lookups: %d", api, failures, got)
+			}
+		}
+	}
+}
+
 func TestConditionsUseNormalisedValues(t *testing.T) {
 	w := newSwiftACLWorld(t)
 	w.ok("PUT", "/bucket?versioning", enabled)

@@ -113,8 +113,8 @@ func TestLifecycleTombstoneOfAnOldObject(t *testing.T) {
 	}
 }
 
-// Objects can be read while their bucket's lifecycle rules are unavailable.
-func TestReadWithoutRules(t *testing.T) {
+// The settings of a bucket include its policy, so not even the owner reads objects while they are unavailable.
+func TestReadWithoutSettings(t *testing.T) {
 	w := newWorld(t, "", "bucket")
 	w.withoutVersioning = true // which depends on the bucket's settings too
 	w.start("[filter:s3api]\nlifecycle = yes", ownerAuthFilter)
@@ -125,9 +125,7 @@ func TestReadWithoutRules(t *testing.T) {
 		}
 		return 0
 	}
-	if got := w.ok("GET", "/bucket/o", "").Body; got != "data" {
-		t.Errorf("the object is %q", got)
-	}
+	w.fails("ServiceUnavailable", "GET", "/bucket/o", "")
 }
 
 // An object that is written while a pass examines its predecessor survives.
