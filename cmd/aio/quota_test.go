@@ -2,12 +2,17 @@ package aio_test
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"apus/cmd/aio"
+	"apus/cmd/aio/aiotest"
+	"apus/impl/host/real"
 )
 
 // uploadPart begins a multipart upload, and returns the response to the upload of its first part.
@@ -65,4 +70,68 @@ func TestAccountQuotaCountsEveryByte(t *testing.T) {
 	s.want(413, "PUT /plain/p", "1")
 	s.want(204, "DELETE /plain/o", "")
 	s.want(201, "PUT /plain/p", "12")
+}
+
+func TestQuotaOfArchive(t *testing.T) {
+	c, s := startForSwift(t, aio.Config{Consistency: aio.Strong})
+	s.want(201, "PUT /stack-archive", "", "X-Container-Meta-Quota-Bytes", "10")
+	s.want(201, "PUT /stack", "", "X-Versions-Location", "stack-archive")
+	s.want(201, "PUT /stack/o", "first.")
+	s.want(201, "PUT /stack/o", "second")
+	assert.Contains(t, s.want(413, "PUT /stack/o", "third").body, `"stack-archive"`)
+	assert.Contains(t, owner(t, c).want(400, "PUT /stack/o", "third").body, "stack-archive")
+	s.want(201, "PUT /stack/new", "needs no archive")
+	s.want(204, "DELETE /stack/o", "")
+	assert.Equal(t, "first.", s.want(200, "GET /stack/o", "").body)
+	s.want(201, "PUT /stack/o", "third")
+
+	// A DELETE may exceed the quota, so the uploads that would feed further ones must end.
+	s.want(201, "PUT /history-archive", "", "X-Container-Meta-Quota-Bytes", "10")
+	s.want(201, "PUT /history", "", "X-History-Location", "history-archive")
+	for _, name := range []string{"a", "b", "c"} {
+		s.want(201, "PUT /history/"+name, "sixsix")
+	}
+	for _, name := range []string{"a", "b", "c"} {
+		s.want(204, "DELETE /history/"+name, "")
+	}
+	time.Sleep(time.Second) // a measurement allows uploads for that long
+	s.want(413, "PUT /history/d", "sixsix")
+}
+
+func TestAccountQuotaCountsArchives(t *testing.T) {
+	_, s := startForSwift(t, aio.Config{Consistency: aio.Strong})
+	reseller := s
+	reseller.token = s.http.want(200, "GET /auth/v1.0", "", "X-Auth-User", "admin:admin", "X-Auth-Key", "admin").header.Get("X-Auth-Token")
+	s.want(201, "PUT /archive", "")
+	s.want(201, "PUT /data", "", "X-History-Location", "archive")
+	reseller.want(204, "POST ", "", "X-Account-Quota-Bytes", "10")
+	for range 3 {
+		s.want(201, "PUT /data/o", "123")
+	}
+	s.want(413, "PUT /data/o", "123")
+	s.want(204, "DELETE /data/o", "")
+	s.want(413, "PUT /data/o", "123")
+}
+
+func TestPolicyQuotaCountsArchiveOfAnotherPolicy(t *testing.T) {
+	if real.Portable {
+		t.Skip("a cluster in a directory needs Linux")
+	}
+	cfg := aio.Config{Dir: t.TempDir(), Nodes: 1}
+	require.NoError(t, aiotest.Start(t, cfg).Close())
+	etc := cfg.Dir + "/etc/"
+	text, err := os.ReadFile(etc + "swift.conf")
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(etc+"swift.conf", append(text, "\n[storage-policy:1]\nname = silver\n"...), 0o600))
+	require.NoError(t, os.Link(etc+"object.ring.gz", etc+"object-1.ring.gz"))
+	_, s := startForSwift(t, cfg)
+	reseller := s
+	reseller.token = s.http.want(200, "GET /auth/v1.0", "", "X-Auth-User", "admin:admin", "X-Auth-Key", "admin").header.Get("X-Auth-Token")
+	s.want(201, "PUT /archive", "", "X-Storage-Policy", "silver")
+	s.want(201, "PUT /data", "", "X-History-Location", "archive")
+	reseller.want(204, "POST ", "", "X-Account-Quota-Bytes-Policy-Silver", "10")
+	s.want(201, "PUT /data/o", "first.")
+	s.want(201, "PUT /data/o", "second")
+	s.want(413, "PUT /data/o", "third")
+	s.want(204, "DELETE /data/o", "")
 }

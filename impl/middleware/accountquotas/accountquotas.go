@@ -40,7 +40,11 @@ func New(env *middleware.Env, _ *config.Section) (web.Filter, error) {
 	env.Info.Register("account_quotas", map[string]any{})
 	headers := quotaHeaders(env.Swift.Policies)
 	return func(next web.Handler) web.Handler {
-		return &filter{next: next, proxy: cmp.Or(env.Proxy, next), swift: env.Swift, headers: headers}
+		f := &filter{next: next, proxy: cmp.Or(env.Proxy, next), swift: env.Swift, headers: headers}
+		if slices.Contains(env.After, "versioned_writes") {
+			env.Info.Provide(quota.Archiver(f))
+		}
+		return f
 	}, nil
 }
 
@@ -161,15 +165,41 @@ func (f *filter) serveObjectPut(ctx context.Context, req *web.Request, path swif
 	if !ok {
 		bytes = a.Meta["quota-bytes"]
 	}
-	next := f.next
-	if hasPolicyQuota(a.Sysmeta) {
-		c := info.Container(ctx, f.next, req, path.Account, path.Container)
-		if p := f.swift.Policies.ByIndex(c.PolicyIndex); c.OK() && p != nil { // otherwise the proxy app refuses the upload
-			suffix := "-policy-" + strconv.Itoa(p.Index)
-			next = f.limited(next, path, a.Sysmeta["quota-bytes"+suffix], a.Sysmeta["quota-count"+suffix], p)
-		}
-	}
+	next := f.limitedByPolicy(ctx, f.next, req, path)
 	return f.limited(next, path, bytes, a.Sysmeta["quota-count"], nil).Serve(ctx, req)
+}
+
+// Archive implements [quota.Archiver]. A copy takes the place of what the upload replaces, unless it is in another policy.
+func (f *filter) Archive(ctx context.Context, next web.Handler, req *web.Request, from string) *web.Response {
+	_, path, _ := req.Swift()
+	if req.Reseller {
+		return next.Serve(ctx, req)
+	}
+	if !f.findsQuotas(ctx, req, path) {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	policyOf := func(container string) int {
+		return info.Container(ctx, f.next, req, path.Account, container).PolicyIndex
+	}
+	if hasPolicyQuota(info.Account(ctx, f.next, req, path.Account).Sysmeta) && policyOf(from) != policyOf(path.Container) {
+		next = f.limitedByPolicy(ctx, next, req, path)
+	}
+	return next.Serve(ctx, req)
+}
+
+// limitedByPolicy returns next behind the quotas of the policy of a container.
+func (f *filter) limitedByPolicy(ctx context.Context, next web.Handler, req *web.Request, path swift.Path) web.Handler {
+	a := info.Account(ctx, f.next, req, path.Account)
+	if !hasPolicyQuota(a.Sysmeta) {
+		return next
+	}
+	c := info.Container(ctx, f.next, req, path.Account, path.Container)
+	p := f.swift.Policies.ByIndex(c.PolicyIndex)
+	if !c.OK() || p == nil { // the proxy app refuses the upload
+		return next
+	}
+	suffix := "-policy-" + strconv.Itoa(p.Index)
+	return f.limited(next, path, a.Sysmeta["quota-bytes"+suffix], a.Sysmeta["quota-count"+suffix], p)
 }
 
 // limited returns next behind the stored quotas of an account. They are those of one policy, unless that is nil.
@@ -183,7 +213,7 @@ func (f *filter) limited(next web.Handler, path swift.Path, bytes, count string,
 	prefix := "X-Account-"
 	if p != nil {
 		limit.Key, limit.Refusal = path.Account+"/"+p.Name, "Upload exceeds policy quota."
-		prefix = "X-Account-Storage-Policy-" + p.Name + "-"
+		prefix, meter.OnePolicy = "X-Account-Storage-Policy-"+p.Name+"-", true
 	}
 	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 		meter.Client = req

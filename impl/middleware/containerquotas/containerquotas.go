@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -46,7 +47,13 @@ var _ middleware.Constructor = New
 // New builds the filter, which has no options.
 func New(env *middleware.Env, _ *config.Section) (web.Filter, error) {
 	env.Info.Register("container_quotas", map[string]any{})
-	return func(next web.Handler) web.Handler { return &filter{next: next, proxy: cmp.Or(env.Proxy, next)} }, nil
+	return func(next web.Handler) web.Handler {
+		f := &filter{next: next, proxy: cmp.Or(env.Proxy, next)}
+		if slices.Contains(env.After, "versioned_writes") {
+			env.Info.Provide(quota.Archiver(f))
+		}
+		return f
+	}, nil
 }
 
 // Serve validates new quotas and enforces existing ones.
@@ -76,6 +83,12 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		return f.upload(ctx, web.HandlerFunc(toParts), req, bucket)
 	}
 	return f.next.Serve(ctx, req)
+}
+
+// Archive implements [quota.Archiver].
+func (f *filter) Archive(ctx context.Context, next web.Handler, req *web.Request, _ string) *web.Response {
+	_, path, _ := req.Swift()
+	return f.upload(ctx, next, req, path.Container)
 }
 
 // withTotal serves the read of a container, and adds TotalHeader.

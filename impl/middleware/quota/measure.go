@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/heartbeat"
+	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/queue/multipart"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
@@ -36,6 +38,8 @@ type Meter struct {
 	Account string
 	// ListingLimit is the cluster's account_listing_limit. Only Totals needs it.
 	ListingLimit int
+	// OnePolicy means that Totals are those of the storage policy of the buckets.
+	OnePolicy bool
 }
 
 // request returns a sub-request that does not change what filters have looked up for the client's request.
@@ -61,11 +65,7 @@ func (m Meter) container(ctx context.Context, name string) (*info.ContainerInfo,
 }
 
 // containers returns the usage of each container with data of a bucket: its own, and those with its versions and parts.
-func (m Meter) containers(ctx context.Context, bucket string) (map[string]Usage, error) {
-	own, err := m.container(ctx, bucket)
-	if err != nil {
-		return nil, err
-	}
+func (m Meter) containers(ctx context.Context, bucket string, own *info.ContainerInfo) (map[string]Usage, error) {
 	usage := map[string]Usage{bucket: {own.Bytes, own.ObjectCount}}
 	parts := bucket + multipart.ContainerSuffix
 	for _, name := range slices.Compact([]string{own.VersionsContainer(), parts, parts + own.Sysmeta[multipart.LockedSuffixKey]}) {
@@ -81,9 +81,34 @@ func (m Meter) containers(ctx context.Context, bucket string) (map[string]Usage,
 	return usage, nil
 }
 
+// containersWithArchive is like containers, and adds the archive of legacy versioning, which an upload to the bucket fills too.
+func (m Meter) containersWithArchive(ctx context.Context, bucket string) (map[string]Usage, error) {
+	own, err := m.container(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	usage, err := m.containers(ctx, bucket, own)
+	name := archive.ContainerOf(cmp.Or(own.Sysmeta["versions-location"], own.Versions))
+	if err != nil || name == "" {
+		return usage, err
+	}
+	c, err := m.container(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if !m.OnePolicy || c.PolicyIndex == own.PolicyIndex {
+		usage[name] = Usage{c.Bytes, c.ObjectCount}
+	}
+	return usage, nil
+}
+
 // Bucket returns the bytes of a bucket's objects, versions and parts, and the number of its current objects.
 func (m Meter) Bucket(ctx context.Context, bucket string) (Usage, error) {
-	containers, err := m.containers(ctx, bucket)
+	own, err := m.container(ctx, bucket)
+	if err != nil {
+		return Usage{}, err
+	}
+	containers, err := m.containers(ctx, bucket, own)
 	total := Usage{Objects: containers[bucket].Objects}
 	for _, c := range containers {
 		total.Bytes += c.Bytes
@@ -120,7 +145,7 @@ func (m Meter) Totals(ctx context.Context, prefix string, buckets []string) (Usa
 		err        error
 	}
 	for _, r := range heartbeat.Each(buckets, func(bucket string) (r result) {
-		r.containers, r.err = m.containers(ctx, bucket)
+		r.containers, r.err = m.containersWithArchive(ctx, bucket)
 		return r
 	}) {
 		if r.err != nil {

@@ -70,6 +70,13 @@ type Limit struct {
 	Refusal string
 }
 
+// Archiver is the service of a quota filter for legacy versioning, whose copies begin after that filter and so do not pass it.
+type Archiver interface {
+	// Archive passes the PUT of a copy on to next, within the quotas that the upload to the container from has not been
+	// counted toward.
+	Archive(ctx context.Context, next web.Handler, req *web.Request, from string) *web.Response
+}
+
 // Upload passes an object PUT on to next, and responds with 413 if it does not fit within the limit.
 func (l *Ledger) Upload(ctx context.Context, next web.Handler, req *web.Request, limit Limit) *web.Response {
 	// Others must neither learn of the quota nor reserve a part of it.

@@ -20,15 +20,23 @@
 //
 // If the archive cannot be written, PUT and DELETE fail rather than lose a version: with 412
 // if the owner can fix the cause, and with 503 otherwise.
+//
+// # Quotas
+//
+// A PUT gets 413 if its copy does not fit within the quotas of the archive. A DELETE is never
+// refused for them. In history mode it fills the archive, so every PUT there needs an archive
+// that is within its quotas, even that of a new object.
 package legacy
 
 import (
 	"context"
 	"fmt"
 	"net/http"
+	"sync"
 
 	"apus/impl/client/info"
 	"apus/impl/middleware"
+	"apus/impl/middleware/quota"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/policy"
 	"apus/impl/swift"
@@ -55,6 +63,8 @@ type filter struct {
 	mover *archive.Mover
 
 	policies *policy.Set
+	// quotas returns the quota filters that precede this one. They are built later.
+	quotas func() []quota.Archiver
 }
 
 var _ web.Handler = (*filter)(nil)
@@ -66,7 +76,8 @@ func New(env *middleware.Env, mode Mode) web.Filter {
 		if env.Host != nil {
 			move.Clock = env.Host.Clock
 		}
-		return &filter{next, mode, move, env.Swift.Policies}
+		quotas := sync.OnceValue(func() []quota.Archiver { return middleware.AllProvided[quota.Archiver](env.Info) })
+		return &filter{next, mode, move, env.Swift.Policies, quotas}
 	}
 }
 
@@ -97,7 +108,10 @@ func (f *filter) serveObject(ctx context.Context, req *web.Request, version stri
 	if !withinLimit(req, path.Account, archiveName) {
 		return web.NewResponse(http.StatusForbidden)
 	}
-	w := &write{filter: f, req: req, version: version, path: path, archive: archiveName, strong: f.policies.IsStrong(settings.PolicyIndex)}
+	w := &write{
+		filter: f, req: req, version: version, path: path, archive: archiveName,
+		history: history, strong: f.policies.IsStrong(settings.PolicyIndex),
+	}
 	switch {
 	case req.Method == http.MethodPut, !history && req.Verbatim: // container sync repeats deletions, and each would remove a version
 		if errResp := w.archiveCurrent(ctx); errResp != nil {

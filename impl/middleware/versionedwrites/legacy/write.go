@@ -21,6 +21,7 @@ type write struct {
 	version string // of the API
 	path    swift.Path
 	archive string
+	history bool // a DELETE archives too
 	strong  bool // the container is strongly consistent
 	// newest is the last write of the object in a strongly consistent policy, once archiveCurrent has read it.
 	newest swift.Timestamp
@@ -67,7 +68,7 @@ func (w *write) archiveCurrent(ctx context.Context) *web.Response {
 	w.newest, _ = swift.ParseTimestamp(current.Header.Get(quorum.NewestHeader)) // missing in other policies
 	if current.Status == http.StatusNotFound {
 		current.Discard()
-		return nil
+		return w.checkRoomForDeletion(ctx)
 	}
 	if errResp := translateError(current); errResp != nil {
 		return errResp
@@ -81,12 +82,59 @@ func (w *write) archiveCurrent(ctx context.Context) *web.Response {
 		current.Abandon()
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	stored := w.mover.Store(ctx, w.req, w.version, w.archivePath(prefix(w.path.Object)+at.Internal()), current, swift.Timestamp{})
-	if errResp := translateError(stored); errResp != nil {
+	defer current.Abandon()
+	put := w.mover.CopyRequest(
+		w.req, w.version, w.archivePath(prefix(w.path.Object)+at.Internal()), current,
+	)
+	if errResp := w.archiveError(w.withinQuotas(w.next).Serve(ctx, put)); errResp != nil {
 		return errResp
 	}
-	stored.Discard()
 	w.dropQuery()
+	return nil
+}
+
+// withinQuotas returns next behind the quotas of the archive, unless the write is a DELETE.
+func (w *write) withinQuotas(next web.Handler) web.Handler {
+	if w.req.Method == http.MethodDelete {
+		return next
+	}
+	for _, q := range w.quotas() {
+		inner := next
+		next = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+			return q.Archive(ctx, inner, req, w.path.Container)
+		})
+	}
+	return next
+}
+
+// checkRoomForDeletion refuses a new object in history mode while the archive is over a quota. Otherwise a client could
+// fill it without bound, by uploading and deleting in turn.
+func (w *write) checkRoomForDeletion(ctx context.Context) *web.Response {
+	if !w.history {
+		return nil
+	}
+	const admitted = http.StatusNotModified // a success would count toward the usage
+	storeNothing := func(context.Context, *web.Request) *web.Response { return web.NewResponse(admitted) }
+	empty := w.mover.Request(w.req, http.MethodPut, w.version, w.archivePath(prefix(w.path.Object)))
+	resp := w.withinQuotas(web.HandlerFunc(storeNothing)).Serve(ctx, empty)
+	if resp.Status != admitted {
+		return w.archiveError(resp)
+	}
+	resp.Discard()
+	return nil
+}
+
+// archiveError finishes the response to a PUT into the archive. It returns the error response for the client, or nil.
+func (w *write) archiveError(resp *web.Response) *web.Response {
+	if resp.Status == http.StatusRequestEntityTooLarge {
+		resp.Discard()
+		return web.Plain(resp.Status, "The archive %q of this container has reached a quota. "+
+			"Delete old versions from it, or raise the quota.", w.archive)
+	}
+	if errResp := translateError(resp); errResp != nil {
+		return errResp
+	}
+	resp.Discard()
 	return nil
 }
 
@@ -152,12 +200,7 @@ func (w *write) putMarker(ctx context.Context) *web.Response {
 		at = swift.NewTimestamp(w.newest.Ticks()+1, 0)
 	}
 	name := prefix(w.path.Object) + at.Internal()
-	marker := w.mover.PutMarker(ctx, w.req, w.version, w.archivePath(name), swift.Timestamp{}, nil)
-	if errResp := translateError(marker); errResp != nil {
-		return errResp
-	}
-	marker.Discard()
-	return nil
+	return w.archiveError(w.mover.PutMarker(ctx, w.req, w.version, w.archivePath(name), swift.Timestamp{}, nil))
 }
 
 // deleteFromStack restores the newest archived version. If there is none, it is a plain
