@@ -151,3 +151,15 @@ func TestContainerHasOneKindOfVersioning(t *testing.T) {
 	s.want(201, "PUT /c/o", "one")
 	s.want(201, "PUT /c/o", "two")
 }
+
+func TestMissingArchiveIsNamed(t *testing.T) {
+	c, s := startForSwift(t, aio.Config{Nodes: 1})
+	s.want(201, "PUT /data", "", "X-History-Location", "attic")
+	s.want(201, "PUT /data/o", "one")
+	for _, got := range []response{
+		s.want(412, "PUT /data/o", "two"), s.want(412, "DELETE /data/o", ""), s.want(412, "DELETE /data/absent", ""),
+		owner(t, c).want(412, "PUT /data/o", "two"),
+	} {
+		assert.Regexp(t, "attic.* does not exist. Create it", got.body)
+	}
+}

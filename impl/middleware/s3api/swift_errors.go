@@ -10,6 +10,7 @@ import (
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/events"
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
@@ -52,6 +53,9 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 	}
 	if resp.Header[quorum.RefusedHeader] != nil {
 		return s3err.InvalidBucketState.WithMessage("%s", text)
+	}
+	if resp.Header[archive.MissingHeader] != nil {
+		return s3err.PreconditionFailed.WithMessage("%s", text)
 	}
 	quota := strings.Contains(string(text), "quota")
 	switch resp.Status {

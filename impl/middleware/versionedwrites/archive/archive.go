@@ -24,6 +24,9 @@ import (
 // write it, because parameters that begin with swift_ are rejected.
 const DeleteMarker = "application/x-deleted;swift_versions_deleted=1"
 
+// MissingHeader marks the 412 for a write to a container whose archive does not exist. No condition of the client has failed.
+const MissingHeader = "X-Backend-Archive-Missing"
+
 const sloSize = "X-Object-Sysmeta-Slo-Size"
 
 // Mover makes the sub-requests of one filter.

@@ -126,7 +126,14 @@ func (w *write) checkRoomForDeletion(ctx context.Context) *web.Response {
 
 // archiveError finishes the response to a PUT into the archive. It returns the error response for the client, or nil.
 func (w *write) archiveError(resp *web.Response) *web.Response {
-	if resp.Status == http.StatusRequestEntityTooLarge {
+	switch resp.Status {
+	case http.StatusNotFound:
+		resp.Discard()
+		missing := web.Plain(http.StatusPreconditionFailed, "The archive %q of this container does not exist. "+
+			"Create it, or end versioning with the header %s.", w.archive, removeStack)
+		missing.Header.Set(archive.MissingHeader, "true")
+		return missing
+	case http.StatusRequestEntityTooLarge:
 		resp.Discard()
 		return web.Plain(resp.Status, "The archive %q of this container has reached a quota. "+
 			"Delete old versions from it, or raise the quota.", w.archive)
