@@ -147,6 +147,7 @@ func readObject(c *call) *web.Response {
 		resp = c.getObject(t, unranged)
 	}
 	c.noteQuorum(t, resp.Status)
+	objectlock.ApplyACL(resp.Header)
 	if c.req.NeedsPermit() && !c.req.Meta.Permit.Opens(effect.TargetOf(c.path), resp.Header) {
 		resp.Abandon()
 		return web.NewResponse(http.StatusForbidden)

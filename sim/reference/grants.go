@@ -153,7 +153,7 @@ func (x *execution) putACL() Result {
 		return refusal
 	case s.Block && x.ACL.public():
 		return forbidden()
-	case s.Lock, v.Layout == Symlink:
+	case v.Layout == Symlink:
 		return status(http.StatusNotImplemented)
 	}
 	x.amend(s, v.Step, func(v *Version) { v.Grants = newGrants(v.Grants.Owner, x.ACL) })

@@ -40,6 +40,8 @@ func staysWithSource(name string) bool {
 	case sysmetaPrefix + "Allow-Reserved-Names", sysmetaPrefix + "Symloop-Extend", sysmetaPrefix + "Versions-Symlink",
 		objectlock.RetentionHeader, objectlock.HoldHeader, "X-Object-Transient-Sysmeta-Versions-Expiring":
 		return true
+	case objectlock.GrantsHeader, objectlock.PrivateHeader: // the sysmeta shows them, and they would override the copy's own ACL
+		return true
 	}
 	return false
 }

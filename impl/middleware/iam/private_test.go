@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -84,6 +85,51 @@ func TestBucketACLOpensNoPrivateObject(t *testing.T) {
 		for _, path := range []string{"/data/put", "/data/parts", "/v1/AUTH_test/data/put", "/v1/AUTH_test/data/parts"} {
 			assert.Equal(t, "secret", anyone.want(200, "GET "+path, "").body)
 		}
+	})
+}
+
+func TestACLChangesUnderObjectLock(t *testing.T) {
+	variants(t, func(t *testing.T, owner client) {
+		const acl, public = "X-Amz-Acl", "/v1/AUTH_test"
+		swift, anyone := owner.byName().swift(), owner.with("", "")
+		owner.want(200, "PUT /data?versioning", enableVersioning)
+		owner.want(200, "PUT /data?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"+
+			"<DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>")
+		for _, bucket := range []string{"/data", "/other"} {
+			swift.want(204, "POST "+bucket, "", "X-Container-Read", ".r:*")
+		}
+		put := func() string {
+			return "/data/o?versionId=" + owner.want(200, "PUT /data/o", "secret", acl, "public-read").header.Get("X-Amz-Version-Id")
+		}
+		old, current := put(), put()
+		owner.putInParts("/data/parts", "secret", acl, "public-read")
+
+		for _, path := range []string{"/data/o", "/data/parts", "/data/in/a"} { // the last is a null version
+			owner.want(200, "PUT "+path+"?acl", "", acl, "private")
+			owner.want(200, "PUT "+path+"?tagging", "<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>")
+			anyone.want(403, "GET "+path, "")
+			anyone.want(403, "GET "+public+path, "")
+			owner.want(200, "GET "+path, "")
+			assert.NotContains(t, owner.want(200, "GET "+path+"?acl", "").body, "AllUsers")
+		}
+		assert.Contains(t, owner.want(200, "GET "+old+"&acl", "").body, "AllUsers")
+		owner.want(200, "PUT "+old+"&acl", "", acl, "private")
+		assert.NotContains(t, owner.want(200, "GET "+old+"&acl", "").body, "AllUsers")
+		owner.want(403, "DELETE "+old, "")
+		owner.want(403, "DELETE "+current, "")
+		assert.Equal(t, 2, strings.Count(owner.want(200, "GET /data?versions&prefix=o&delimiter=/", "").body, "<VersionId>"))
+
+		// A copy has its own ACL, unless it replaces its source.
+		owner.want(200, "PUT /other/copy", "", "X-Amz-Copy-Source", "data/o", acl, "public-read")
+		anyone.want(200, "GET /other/copy", "")
+		owner.want(200, "PUT /data/o", "", "X-Amz-Copy-Source", "data/o", "X-Amz-Metadata-Directive", "REPLACE")
+		anyone.want(403, "GET "+public+"/data/o", "")
+
+		owner.want(200, "PUT /data/o?acl", "", acl, "public-read")
+		anyone.want(200, "GET /data/o", "")
+		anyone.want(200, "GET "+public+"/data/o", "")
+		owner.want(200, "PUT /other/copy", "", "X-Amz-Copy-Source", "data/o", acl, "private")
+		anyone.want(403, "GET "+public+"/other/copy", "")
 	})
 }
 

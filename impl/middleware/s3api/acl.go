@@ -62,6 +62,7 @@ type aclHandler struct {
 	acls     *aclStore
 	auth     *authorizer
 	versions *versioningHandler
+	metadata *metadataUpdater
 }
 
 // getACL serves GetBucketAcl and GetObjectAcl.

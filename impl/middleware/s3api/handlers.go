@@ -72,7 +72,7 @@ func newHandlers(c *call) *handlers {
 	h.importHandler = importHandler{call: c, auth: &h.auth}
 	h.encryptionHandler = encryptionHandler{call: c}
 	h.corsHandler = corsHandler{call: c, config: &h.config}
-	h.aclHandler = aclHandler{call: c, acls: &h.acls, auth: &h.auth, versions: &h.versioningHandler}
+	h.aclHandler = aclHandler{call: c, acls: &h.acls, auth: &h.auth, versions: &h.versioningHandler, metadata: &h.metadata}
 	h.policyHandler = policyHandler{call: c, config: &h.config, acls: &h.acls, auth: &h.auth}
 	h.publicAccessHandler = publicAccessHandler{call: c, config: &h.config, acls: &h.acls, auth: &h.auth}
 	h.ownershipHandler = ownershipHandler{call: c, config: &h.config, acls: &h.acls}

@@ -12,11 +12,13 @@ import (
 	"apus/impl/middleware/events"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
+	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
 // An object's grants are sysmeta, which changes only when the object is written. PutObjectAcl
 // therefore stores the object again, under a timestamp that loses to concurrent writes.
+// Object Lock forbids that; see [objectlock.ACLPrefix].
 
 // changeObjectACL changes the sysmeta of an object or version. derive returns the change for an object's header, which may be empty.
 func (h *aclHandler) changeObjectACL(version url.Values, derive func(object http.Header) (http.Header, error)) error {
@@ -36,11 +38,11 @@ func (h *aclHandler) changeObjectACL(version url.Values, derive func(object http
 	if err != nil || len(change) == 0 {
 		return err
 	}
-	if bucket.Sysmeta[lockKey] != "" {
-		return s3err.NotImplemented.WithMessage("The ACL of an object cannot be changed in a bucket with object lock.")
-	}
 	if c.followedSymlink(head.Header) {
 		return s3err.NotImplemented.WithMessage("The object is a symlink, which has the ACL of its target. Change that ACL instead.")
+	}
+	if bucket.Sysmeta[lockKey] != "" || objectlock.HasChangedACL(head.Header) {
+		return h.changeInPlace(derive)
 	}
 	if c.supportsVersioning() {
 		err = h.rewrite(head.Header, change)
@@ -56,6 +58,16 @@ func (h *aclHandler) changeObjectACL(version url.Values, derive func(object http
 		return err
 	}
 	return s3err.ServiceUnavailable.WithReason("overwritten")
+}
+
+// changeInPlace is changeObjectACL for a version that may be locked.
+func (h *aclHandler) changeInPlace(derive func(object http.Header) (http.Header, error)) error {
+	_, err := h.metadata.update(objectlock.ACLPrefix, func(post, object http.Header) error {
+		change, err := derive(object)
+		objectlock.ChangeACL(post, object, change)
+		return err
+	})
+	return err
 }
 
 // rewrite has the versioning filter store the version with the given header again.
