@@ -24,8 +24,8 @@ type browserGuard struct {
 	origins cors.Default
 	// domains are the names, with all names below them, that cannot be an attacker's.
 	domains []string
-	// checksHost is set if the proxy listens on loopback. Elsewhere it has names that only its clients know.
-	checksHost bool
+	// onLoopback is set if the server listens only there. Elsewhere it has names that only its clients know.
+	onLoopback bool
 }
 
 // limitDefaultOrigins replaces "any origin" by those of this machine in a proxy's configuration that has built-in
@@ -54,7 +54,7 @@ func (c *Config) newBrowserGuard(p proxySettings) *browserGuard {
 	return &browserGuard{
 		origins:    slices.Concat([]string{cors.Loopback}, c.CORSOrigins, named),
 		domains:    slices.Concat([]string{"localhost", "localhost.localdomain", "internal", machine}, c.Domains, p.domains),
-		checksHost: !isPublic(c.Bind),
+		onLoopback: !isPublic(c.Bind),
 	}
 }
 
@@ -63,7 +63,7 @@ func (g *browserGuard) serve(ctx context.Context, req *web.Request, proxy web.Ha
 	if g == nil || needsToken(req) {
 		return proxy.Serve(ctx, req)
 	}
-	if g.checksHost && !g.knowsHost(req.Host) {
+	if g.mayBeRebound(req) {
 		return refuseHost(req)
 	}
 	if !g.isForeign(req) {
@@ -106,7 +106,32 @@ func evadesBucketRules(req *web.Request) bool {
 	return req.Method == http.MethodPost || isSignedPreflight || isAction
 }
 
-// knowsHost reports whether the Host of a request cannot be a name that an attacker has pointed at this machine (DNS rebinding).
+// mayBeRebound reports whether a request may come from a page whose name an attacker has pointed at this machine (DNS rebinding).
+func (g *browserGuard) mayBeRebound(req *web.Request) bool {
+	if g.knowsHost(req.Host) {
+		return false
+	}
+	if g.onLoopback {
+		return true
+	}
+	origin := req.Header.Get("Origin")
+	isTrustedPage := origin != "" && g.origins.Includes(origin)
+	return !isTrustedPage && isFromBrowser(req.Header)
+}
+
+// isFromBrowser reports whether a request has a header that browsers send and SDKs do not.
+//
+// A page can omit Origin and Referer from a GET, and in some browsers replace User-Agent. It can change Accept-Language,
+// but not remove it. The fetch of Node.js sends that too, but with Sec-Fetch-Mode, which a page cannot set and
+// a browser does not send to a foreign name over HTTP.
+func isFromBrowser(h http.Header) bool {
+	if h["Origin"] != nil || h["Referer"] != nil || strings.HasPrefix(h.Get("User-Agent"), "Mozilla/") {
+		return true
+	}
+	return h["Accept-Language"] != nil && h["Sec-Fetch-Mode"] == nil
+}
+
+// knowsHost reports whether the Host of a request cannot be an attacker's name.
 func (g *browserGuard) knowsHost(hostPort string) bool {
 	name, _, _ := strings.Cut(hostPort, ":") // boto 2 sends the port twice, and an IPv6 address leaves no dot
 	name = strings.TrimSuffix(strings.ToLower(name), ".")
@@ -119,7 +144,8 @@ func (g *browserGuard) knowsHost(hostPort string) bool {
 }
 
 func refuseHost(req *web.Request) *web.Response {
-	return refuseBrowser(req, fmt.Sprintf("it does not respond to the name %.100q. Set your own keys with --user, or add the name with --domain.", req.Host))
+	return refuseBrowser(req, fmt.Sprintf("it does not respond to the name %.100q. Set your own keys with --user or MINIO_ROOT_USER, "+
+		"or add the name with --domain or MINIO_DOMAIN.", req.Host))
 }
 
 func refuseOrigin(req *web.Request) *web.Response {
@@ -135,7 +161,7 @@ func refuseBrowser(req *web.Request, consequence string) *web.Response {
 	return web.Plain(http.StatusForbidden, "%s", why)
 }
 
-// guardedConsole is a console on loopback. The console itself refuses requests from other origins.
+// guardedConsole is a console with built-in keys. The console itself refuses requests from other origins.
 type guardedConsole struct {
 	daemon.Console
 	guard *browserGuard
@@ -143,7 +169,7 @@ type guardedConsole struct {
 
 // Serve implements web.Handler.
 func (c guardedConsole) Serve(ctx context.Context, req *web.Request) *web.Response {
-	if !c.guard.knowsHost(req.Host) {
+	if c.guard.mayBeRebound(req) {
 		return refuseHost(req)
 	}
 	return c.Console.Serve(ctx, req)
@@ -155,8 +181,10 @@ func (c *Cluster) guardConsole(console daemon.Console) daemon.Console {
 	if err != nil { // the address is in the proxy's file
 		ip = c.config.Bind
 	}
-	if c.front.browsers == nil || isPublic(ip) {
+	if c.front.browsers == nil {
 		return console
 	}
-	return guardedConsole{console, c.front.browsers}
+	guard := *c.front.browsers
+	guard.onLoopback = !isPublic(ip)
+	return guardedConsole{console, &guard}
 }

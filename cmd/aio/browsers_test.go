@@ -90,3 +90,38 @@ func TestForeignNamesOfLoopback(t *testing.T) {
 	c = aiotest.Start(t, aio.Config{Nodes: 1, Users: []aio.User{{AccessKey: "me", SecretKey: "secret"}}})
 	owner(t, c).want(200, "GET /", "", "Host", "site.test")
 }
+
+func TestForeignNamesOfAllAddresses(t *testing.T) {
+	c := aiotest.Start(t, aio.Config{Nodes: 1, Bind: "0.0.0.0", Console: "0.0.0.0:0", Domains: []string{"s3.test"}})
+	const browser = "Mozilla/5.0 (X11; Linux x86_64)"
+	for _, tt := range []struct {
+		host   string
+		header []string
+		want   int
+	}{
+		{"site.test:1", []string{"Origin", "http://site.test:1"}, 403},
+		{"site.test:1", []string{"Referer", "http://site.test:1/"}, 403},
+		{"site.test:1", []string{"User-Agent", browser}, 403},
+		{"site.test:1", []string{"User-Agent", "Boto3/1.40", "Accept-Language", ""}, 403},
+		{"minio:9000", []string{"User-Agent", browser}, 200},
+		{"s3.test:9000", []string{"User-Agent", browser}, 200},
+		{"minio.default.svc:9000", []string{"User-Agent", "Boto3/1.40"}, 200},
+		{"minio.default.svc:9000", []string{"User-Agent", "node", "Accept-Language", "*", "Sec-Fetch-Mode", "cors"}, 200},
+		{"minio.default.svc:9000", []string{"User-Agent", browser, "Origin", "http://localhost:3000"}, 200},
+	} {
+		header := append([]string{"Host", tt.host}, tt.header...)
+		assert.Equal(t, tt.want, owner(t, c).do("GET /", "", header...).status, header)
+		login := anonymous(t, c).do("GET /auth/v1.0", "", append(header, "X-Auth-User", c.SwiftUser, "X-Auth-Key", c.SwiftKey)...)
+		assert.Equal(t, tt.want, login.status, header)
+	}
+	for host, want := range map[string]int{"site.test:1": 403, "minio:9001": 200} {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, c.ConsoleURL+"/login", nil)
+		require.NoError(t, err)
+		req.Host = host
+		req.Header.Set("User-Agent", browser)
+		resp, err := c.Client().Do(req)
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		assert.Equal(t, want, resp.StatusCode, host)
+	}
+}
