@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"apus/impl/policy"
+	"apus/impl/swift"
 )
 
 // Advice returns warnings about [DEFAULT] and the sections that a daemon uses, such as
@@ -190,6 +191,34 @@ func swiftAdvice(f *File, secrets *Section) []string {
 			continue
 		}
 		out = append(out, fmt.Sprintf("%s: [%s] is not a section of swift.conf, which has [%s], [swift-constraints], [%s] and [%sN]", f.Path, name, secrets.Name, NodeTLSSection, policyPrefix))
+	}
+	return out
+}
+
+// limitAdvice warns about constraints under which ordinary requests fail. Swift starts with them, so they are no errors.
+func limitAdvice(file string, l swift.Limits) (out []string) {
+	for _, of := range []struct {
+		key          string
+		value, least int64
+		fails        string
+	}{
+		{"max_header_size", int64(l.MaxHeaderSize), 1024, "requests with a token or a signature"},
+		{"max_request_line", int64(l.MaxRequestLine), 1024, "presigned URLs and requests with long names"},
+		{"max_file_size", l.MaxFileSize, 1, "uploads"},
+		{"max_object_name_length", int64(l.MaxObjectNameLength), 1, "uploads"},
+		{"max_container_name_length", int64(l.MaxContainerNameLength), 1, "requests to create a container"},
+		{"max_account_name_length", int64(l.MaxAccountNameLength), 1, "requests to create an account"},
+		{"container_listing_limit", int64(l.ContainerListingLimit), 1, "listings of containers"},
+		{"account_listing_limit", int64(l.AccountListingLimit), 1, "listings of accounts"},
+	} {
+		if of.value < of.least {
+			out = append(out, fmt.Sprintf("%s: [swift-constraints] %s = %d makes %s fail; use at least %d",
+				file, of.key, of.value, of.fails, of.least))
+		}
+	}
+	if !slices.Contains(l.ValidAPIVersions, "v1") {
+		out = append(out, fmt.Sprintf("%s: [swift-constraints] valid_api_versions = %s makes the requests of S3 clients "+
+			"and of filters fail; add v1", file, strings.Join(l.ValidAPIVersions, ",")))
 	}
 	return out
 }

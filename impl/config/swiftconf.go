@@ -34,7 +34,8 @@ func ReadSwift(loaded *File) (*Swift, error) {
 	if err := errors.Join(hashErr, f.Join(policyErr)); err != nil {
 		return nil, err
 	}
-	return &Swift{Hasher: hasher, Policies: policies, Limits: limits, NodeTLS: nodeTLS, Advice: append(swiftAdvice(f, secrets), policyAdvice(policies)...)}, nil
+	advice := slices.Concat(swiftAdvice(f, secrets), limitAdvice(f.Path, limits), policyAdvice(policies))
+	return &Swift{Hasher: hasher, Policies: policies, Limits: limits, NodeTLS: nodeTLS, Advice: advice}, nil
 }
 
 // readHasher reads the secrets as bytes, whatever their encoding. Swift decodes them as

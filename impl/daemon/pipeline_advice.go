@@ -3,6 +3,7 @@ package daemon
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"apus/impl/config"
 )
@@ -25,4 +26,31 @@ func pipelineAdvice(file string, uses []string) (out []string) {
 		}
 	}
 	return out
+}
+
+// anonymousAccountAdvice warns about an anonymous_account in which no auth filter of the pipeline would allow anything.
+func anonymousAccountAdvice(file string, filters []config.Part) []string {
+	s3 := indexOf(filters, "s3api")
+	if s3 < 0 {
+		return nil
+	}
+	var prefixes []string
+	for _, f := range filters {
+		if f.Use == "tempauth" || f.Use == "keystoneauth" || f.Use == "iam" {
+			prefixes = append(prefixes, f.Options.ResellerPrefixes()...)
+		}
+	}
+	account := filters[s3].Options.String("anonymous_account", "")
+	if account == "" || len(prefixes) == 0 {
+		return nil
+	}
+	setting := fmt.Sprintf("%s: [filter:%s] anonymous_account = %s", file, filters[s3].Name, account)
+	if strings.Contains(account, "/") {
+		return []string{fmt.Sprintf("%s has no effect; write only the name of an account, such as %stest", setting, prefixes[0])}
+	}
+	if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(account, prefix) }) {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s has no effect, because an account begins with a reseller prefix; write %s",
+		setting, prefixes[0]+account)}
 }

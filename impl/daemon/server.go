@@ -350,7 +350,7 @@ func wrap(p *buildEnv, env *middleware.Env, filters []config.Part, inner web.Han
 	for _, f := range filters {
 		uses = append(uses, f.Use)
 	}
-	p.advice = append(p.advice, pipelineAdvice(p.conf.Path, uses)...)
+	p.advice = slices.Concat(p.advice, pipelineAdvice(p.conf.Path, uses), anonymousAccountAdvice(p.conf.Path, filters))
 	handler, checkAt := inner, apiCheckIndex(filters)
 	for i, f := range slices.Backward(filters) {
 		own := *env

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,10 +47,18 @@ func TestSetRefusesWhatWouldBreak(t *testing.T) {
 			"DEFAULT bind_port=8081":                       "on s3, the proxy cannot use the port 8081",
 			"console address=:6200":                        "cannot share the port 6200",
 			"filter:tempauth user_admin_admin=":            "last reseller administrator",
+			"filter:s3api anonymous_account=admin":         "write AUTH_admin",
 			"DEFAULT cert_file=/own.crt key_file=/own.key": "on s2, proxy-server",
 		} {
 			b.refused("set proxy-server "+change, message)
 		}
+		for _, option := range []string{
+			"max_header_size=10", "max_request_line=10", "max_object_name_length=0", "container_listing_limit=0", "valid_api_versions=v2",
+		} {
+			b.refused("set swift swift-constraints "+option, strings.Replace(option, "=", " = ", 1))
+		}
+		require.Contains(t, b.run("set --dry-run swift swift-constraints max_header_size=4096"), "valid")
+		require.Contains(t, b.run("set --dry-run proxy-server filter:s3api anonymous_account=AUTH_other"), "valid")
 		b.refused("prometheus --enable --port 8081", "on s3, the metrics endpoint cannot use the port 8081")
 		require.Equal(t, version, b.document().Version)
 		require.Contains(t, b.run("set --force --dry-run proxy-server filter:tempauth user_admin_admin="), "valid")
