@@ -14,6 +14,7 @@ import (
 	"apus/impl/daemon"
 	"apus/impl/middleware/s3api/cors"
 	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/tools/layout"
 	"apus/impl/web"
 )
 
@@ -37,7 +38,7 @@ func (c *Config) limitDefaultOrigins(conf string) string {
 		return conf
 	}
 	edit := sectionEdit{section: section, set: []string{"default_cors_origins = " + cors.Loopback}}
-	if !slices.ContainsFunc(lines, func(line string) bool { return optionName(line) == "cors_preflight_allow_origin" }) {
+	if !slices.ContainsFunc(lines, func(line string) bool { return layout.OptionName(line) == "cors_preflight_allow_origin" }) {
 		edit.set = append(edit.set, "cors_preflight_allow_origin = *") // or PutBucketCors would refuse the others
 	}
 	conf, _ = edit.apply(conf) // the section exists

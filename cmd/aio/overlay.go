@@ -146,7 +146,7 @@ func (e sectionEdit) apply(text string) (_ string, ok bool) {
 }
 
 func (e sectionEdit) drops(line string) bool {
-	return slices.ContainsFunc(e.set, func(l string) bool { return optionName(l) == optionName(line) }) ||
+	return slices.ContainsFunc(e.set, func(l string) bool { return layout.OptionName(l) == layout.OptionName(line) }) ||
 		slices.ContainsFunc(e.remove, func(prefix string) bool { return strings.HasPrefix(line, prefix) })
 }
 

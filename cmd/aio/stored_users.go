@@ -47,20 +47,20 @@ func (c *Config) replaceUsers(conf string) (string, bool) {
 	edit := sectionEdit{section: tempauthSection, remove: []string{givenUsersComment}}
 	comment := givenUsersComment
 	for _, line := range wanted {
-		comment += " " + optionName(line)
+		comment += " " + layout.OptionName(line)
 	}
 	edit.set = slices.Concat([]string{"access_key_account = " + sharedAccount, comment}, wanted)
 
 	revokes := false
 	for _, line := range stored {
-		isOverwritten := slices.ContainsFunc(wanted, func(w string) bool { return optionName(w) == optionName(line) })
+		isOverwritten := slices.ContainsFunc(wanted, func(w string) bool { return layout.OptionName(w) == layout.OptionName(line) })
 		if !slices.Contains(wanted, line) && (isOverwritten || isReplaceable(line, lines)) {
 			edit.remove, revokes = append(edit.remove, line), true
 		}
 	}
 	for _, line := range lines {
 		if revokes && strings.HasPrefix(line, "fernet_key_") { // new keys end the tokens of those users
-			edit.set = append(edit.set, optionName(line)+" = "+randomText(base64.URLEncoding.EncodeToString))
+			edit.set = append(edit.set, layout.OptionName(line)+" = "+randomText(base64.URLEncoding.EncodeToString))
 		}
 	}
 	return edit.apply(conf)
@@ -73,7 +73,7 @@ func isReplaceable(user string, section []string) bool {
 	}
 	for _, line := range section {
 		if names, ok := strings.CutPrefix(line, givenUsersComment); ok {
-			return slices.Contains(strings.Fields(names), optionName(user))
+			return slices.Contains(strings.Fields(names), layout.OptionName(user))
 		}
 	}
 	// Without the comment, a directory that has the built-in administrator was created without Config.Users,
@@ -86,7 +86,7 @@ func hasBuiltInSecret(option string) bool {
 	_, value, _ := strings.Cut(option, "=")
 	secret, _, _ := strings.Cut(strings.TrimSpace(value), " ")
 	return slices.ContainsFunc(builtInUsers(), func(u layout.User) bool {
-		return optionName(u.Option()) == optionName(option) && u.Key == secret
+		return layout.OptionName(u.Option()) == layout.OptionName(option) && u.Key == secret
 	})
 }
 
@@ -127,11 +127,6 @@ func userOptions(users []layout.User) (options []string) {
 
 func isUserOption(line string) bool {
 	return strings.HasPrefix(line, "user_") || strings.HasPrefix(line, "user64_")
-}
-
-func optionName(line string) string {
-	name, _, _ := strings.Cut(line, "=")
-	return strings.TrimSpace(name)
 }
 
 // sectionLines returns the lines of one section of a configuration file. section is in brackets.

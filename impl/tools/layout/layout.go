@@ -447,14 +447,16 @@ func (b *iniBuilder) lines(lines []string) {
 	}
 }
 
+// OptionName returns the key of a "key = value" line.
+func OptionName(line string) string {
+	name, _, _ := strings.Cut(line, "=")
+	return strings.TrimSpace(name)
+}
+
 // lastOfEach joins lists of "key = value" lines, and drops each line whose key a later one has.
 func lastOfEach(lists ...[]string) (lines []string) {
-	key := func(line string) string {
-		name, _, _ := strings.Cut(line, "=")
-		return strings.TrimSpace(name)
-	}
 	for _, line := range slices.Concat(lists...) {
-		lines = slices.DeleteFunc(lines, func(earlier string) bool { return key(earlier) == key(line) })
+		lines = slices.DeleteFunc(lines, func(earlier string) bool { return OptionName(earlier) == OptionName(line) })
 		lines = append(lines, line)
 	}
 	return lines
