@@ -20,8 +20,8 @@ import (
 	"apus/impl/tools/healthreport"
 )
 
-// A cluster is created with all nodes on its first drive, and each then moves to its own. Between file systems, the data is copied
-// to a name with arrivingSuffix. The commit point is the renaming of the original to a name with departedSuffix.
+// A cluster is created with all nodes on its first drive, and each then moves to its own. Between file systems, the data is
+// copied to a name with arrivingSuffix. The commit point is the renaming of the original to a name with departedSuffix.
 const arrivingSuffix, departedSuffix = ".arriving", ".departed"
 
 // nodeData returns the directory that holds the device of node i on a drive.
@@ -31,7 +31,8 @@ func nodeData(dir string, i int) string { return nodeLayout(dir, i).DeviceDir }
 func lostNodes(dirs []string, nodes int) (names []string) {
 	for i := range nodes {
 		origin, own := nodeData(dirs[0], i), nodeData(dirs[i%len(dirs)], i)
-		if !exists(filepath.Join(own, deviceName(i))) && !exists(filepath.Join(origin, deviceName(i))) && !exists(origin+departedSuffix) {
+		hasDevice := exists(filepath.Join(own, deviceName(i))) || exists(filepath.Join(origin, deviceName(i)))
+		if !hasDevice && !exists(origin+departedSuffix) {
 			names = append(names, nodeName(i))
 		}
 	}
@@ -56,7 +57,8 @@ func (c *Cluster) placeNodes(ctx context.Context) error {
 		return nil
 	}
 	if len(dirs) > c.config.Nodes {
-		c.log.Warn("the cluster has fewer nodes than drives, so the last drives hold no objects", "nodes", c.config.Nodes, "drives", len(dirs))
+		c.log.Warn("the cluster has fewer nodes than drives, so the last drives hold no objects",
+			"nodes", c.config.Nodes, "drives", len(dirs))
 	}
 	if err := c.shareConfiguration(); err != nil {
 		return err
@@ -84,7 +86,8 @@ func (c *Cluster) placeNode(ctx context.Context, i int) (string, error) {
 			return "", err
 		}
 		if exists(from) {
-			c.log.Error("a node stays on the first drive, whose loss can then lose objects; the next start tries again", "from", from, "to", to, "error", err)
+			c.log.Error("a node stays on the first drive, whose loss can then lose objects; the next start tries again",
+				"from", from, "to", to, "error", err)
 			return first, nil
 		}
 	}
@@ -220,7 +223,8 @@ func (c *Cluster) provisionOrPostpone(ctx context.Context, file *apply.File) err
 	if _, isInvalid := errors.AsType[*ConfigError](err); err == nil || isInvalid || !c.drives.wasReplaced() {
 		return err
 	}
-	c.log.Error("the configured buckets, targets or file cannot be applied yet; retrying while the drives are repaired", "error", err)
+	c.log.Error("the configured buckets, targets or file cannot be applied yet; retrying while the drives are repaired",
+		"error", err)
 	c.drives.postponed = func(ctx context.Context) error { return c.provision(ctx, file) }
 	return ctx.Err()
 }
@@ -231,9 +235,11 @@ func (c *Cluster) recoverDrives(ctx context.Context) {
 	h, postponed := c.newGroup().Host("repair", "repair"), c.drives.postponed
 	for pause := time.Second; host.Sleep(ctx, pause) == nil; pause = min(pause+time.Second, 10*time.Minute) {
 		var report strings.Builder
-		healthreport.RepairVoters(ctx, h, []string{"--wait", "0", c.config.etc("")}, tools.Std{Dir: "/", Out: &report, Err: &report})
+		std := tools.Std{Dir: "/", Out: &report, Err: &report}
+		healthreport.RepairVoters(ctx, h, []string{"--wait", "0", c.config.etc("")}, std)
 		if strings.Contains(report.String(), ": repairing") {
-			c.log.Warn("some partitions have lost two replicas, and get 503 until the third has been copied", "report", report.String())
+			c.log.Warn("some partitions have lost two replicas, and get 503 until the third has been copied",
+				"report", report.String())
 		}
 		if postponed != nil && postponed(ctx) == nil {
 			postponed = nil

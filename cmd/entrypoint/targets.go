@@ -82,7 +82,9 @@ func (t *translation) addTarget(v targetVariables, settings map[string]string) e
 		}
 		t.warn("%s %s", v.name(note.Key), note.Text)
 	}
-	t.out.Targets = append(t.out.Targets, aio.Target{Name: converted.Name, URL: converted.URL, Token: converted.Token, CACert: t.authoritiesFor(converted.URL)})
+	t.out.Targets = append(t.out.Targets, aio.Target{
+		Name: converted.Name, URL: converted.URL, Token: converted.Token, CACert: t.authoritiesFor(converted.URL),
+	})
 	if err := (aio.Config{Targets: t.out.Targets}).Validate(); err != nil {
 		return fmt.Errorf("%s: %w", v.name("enable"), errors.Unwrap(err))
 	}

@@ -140,8 +140,8 @@ func (d *decoder) spend(values, line int) bool {
 		return false
 	}
 	if d.values += values; d.values > maxValues {
-		d.add(line, "the file has more than %d values or %d MiB of text, counting what aliases and {file: PATH} stand for; split it into several files",
-			maxValues, maxValues*bytesPerValue>>20)
+		d.add(line, "the file has more than %d values or %d MiB of text, counting what aliases and {file: PATH} stand for; "+
+			"split it into several files", maxValues, maxValues*bytesPerValue>>20)
 		return false
 	}
 	return true

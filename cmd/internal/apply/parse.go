@@ -26,7 +26,8 @@ func (d *decoder) parse(text string) *yaml.Node {
 	case len(documents) == 0:
 		d.add(0, "the file is empty; give it a section such as buckets or users")
 	case len(documents) > 1:
-		d.add(documents[1].Line, "a second document begins here; join its sections with those of the first, and remove the line with ---")
+		d.add(documents[1].Line, "a second document begins here; join its sections with those of the first, "+
+			"and remove the line with ---")
 	default:
 		root := documents[0].Content[0]
 		visit(root, func(n *yaml.Node) { d.aliased[n.Alias] = true })
@@ -106,9 +107,11 @@ func (d *decoder) addSyntaxError(err error) {
 	case !ok:
 		d.add(0, "this is not valid YAML: %v", err)
 	case strings.HasPrefix(syntax.Message, "unknown anchor"): // the message has the value, which may be a secret
-		d.add(syntax.Mark.Line, "a value that begins with * is an alias, but no anchor has its name; define one, or quote the value")
+		d.add(syntax.Mark.Line, "a value that begins with * is an alias, but no anchor has its name; "+
+			"define one, or quote the value")
 	case syntax.ContextMark.Line > 0 && syntax.ContextMark.Line != syntax.Mark.Line:
-		d.add(syntax.Mark.Line, "this is not valid YAML: %s, %s from line %d", syntax.Message, syntax.ContextMsg, syntax.ContextMark.Line)
+		d.add(syntax.Mark.Line, "this is not valid YAML: %s, %s from line %d",
+			syntax.Message, syntax.ContextMsg, syntax.ContextMark.Line)
 	default:
 		d.add(syntax.Mark.Line, "this is not valid YAML: %s", syntax.Message)
 	}
@@ -173,7 +176,8 @@ func (d *decoder) requireUse(n *yaml.Node) {
 	}
 	isCollection := n.Anchor == "" && len(n.Content) > 0
 	if !isCollection {
-		d.add(n.Line, "no alias stands for this part of an %s section, so it has no effect; use it, or make it a comment", anchorsPrefix)
+		d.add(n.Line, "no alias stands for this part of an %s section, so it has no effect; "+
+			"use it, or make it a comment", anchorsPrefix)
 		return
 	}
 	for i, child := range n.Content {

@@ -142,7 +142,8 @@ func (s *Store) Plan(ctx context.Context, f *File, prune bool) (*Plan, error) {
 	p := &planner{reader: &reader{Store: s, ctx: ctx, want: f, prune: prune}, name: f.name, plan: Plan{file: f.name}, created: map[string]bool{}}
 	for _, blank := range f.blankSections {
 		if prune { // the file may be truncated
-			p.add(blank.line, "the section %s has no entries; write %[1]s: {} to prune all of them, or remove the line to keep them", blank.key)
+			p.add(blank.line, "the section %s has no entries; write %[1]s: {} to prune all of them, "+
+				"or remove the line to keep them", blank.key)
 		}
 	}
 	if err := p.read(); err != nil {
@@ -212,7 +213,9 @@ func (t *task) manages(setting string) bool { return t.prune || t.from.has(setti
 // step adds a change, and returns it. The first word of text is the name of the setting in the file, if it has one.
 func (t *task) step(action Action, text string, run step) *Change {
 	setting, _, _ := strings.Cut(text, " ")
-	t.changes = append(t.changes, Change{Action: action, Kind: t.kind, Name: t.name, Setting: text, line: t.from.at(setting), run: run})
+	t.changes = append(t.changes, Change{
+		Action: action, Kind: t.kind, Name: t.name, Setting: text, line: t.from.at(setting), run: run,
+	})
 	return &t.changes[len(t.changes)-1]
 }
 

@@ -29,7 +29,8 @@ func (p *planner) planBucket(name string, want, have *Bucket) {
 		if want.StoragePolicy != "" {
 			h.Set("X-Storage-Policy", want.StoragePolicy)
 		}
-		t.step(Create, "", func(ctx context.Context) error { return t.client.Create(ctx, h) }).show(nil, Bucket{StoragePolicy: want.StoragePolicy})
+		t.step(Create, "", func(ctx context.Context) error { return t.client.Create(ctx, h) }).
+			show(nil, Bucket{StoragePolicy: want.StoragePolicy})
 	}
 	if want.Versioning == enabled {
 		t.planVersioning()
@@ -216,8 +217,10 @@ func (t bucketTask) planAccess() {
 	case refuses: // a store can have both, if the policy came first. The other settings of the block must precede the policy.
 		relaxed := *block
 		relaxed.BlockPublicPolicy = false
-		t.step(Update, "policy and publicAccessBlock", sequence(t.put(blockSetting.subresource, blockSetting.encode(&Bucket{PublicAccessBlock: &relaxed}, "")),
-			t.put(policySetting.subresource, []byte(t.want.Policy)), t.put(blockSetting.subresource, blockSetting.encode(t.want, ""))),
+		t.step(Update, "policy and publicAccessBlock", sequence(
+			t.put(blockSetting.subresource, blockSetting.encode(&Bucket{PublicAccessBlock: &relaxed}, "")),
+			t.put(policySetting.subresource, []byte(t.want.Policy)),
+			t.put(blockSetting.subresource, blockSetting.encode(t.want, ""))),
 		).show(t.have.access(), t.want.access())
 	case changesPolicy && !isPublic: // the old policy may be public, and held back only by the old block
 		t.set(policySetting)

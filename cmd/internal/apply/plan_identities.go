@@ -97,7 +97,8 @@ func (p *planner) protectCaller() {
 		takesRights := c.Action == Remove && setting != "keys" && setting != "tags" || setting == "disabled"
 		takesKey := setting == "keys" && c.Action != Create && strings.HasPrefix(item+" ", p.iam.Credentials.AccessKeyID+" ")
 		if slices.Contains(holders, c.Kind+"/"+fold(c.Name)) && (takesRights || takesKey) {
-			p.add(c.line, "the change %q could lock out the %s that applies the file; change the file, or use the key of another administrator", c.Title(), kind)
+			p.add(c.line, "the change %q could lock out the %s that applies the file; "+
+				"change the file, or use the key of another administrator", c.Title(), kind)
 		}
 	}
 }
@@ -126,7 +127,8 @@ func (t *task) planTags(noun string, want, have map[string]string) {
 	changed := maps.Clone(want)
 	maps.DeleteFunc(changed, func(key, value string) bool { old, ok := have[key]; return ok && old == value })
 	if len(changed) > 0 {
-		t.step(Update, "tags "+strings.Join(sortedKeys(changed), ", "), t.call("Tag"+noun, tagParams(changed)...)).show(nil, changed)
+		t.step(Update, "tags "+strings.Join(sortedKeys(changed), ", "), t.call("Tag"+noun, tagParams(changed)...)).
+			show(nil, changed)
 	}
 }
 
@@ -141,13 +143,15 @@ func (p *planner) planPolicy(name string, want, have *Policy) {
 	t := p.newTask(firstPhase, "policy", name, &want.source, "PolicyArn", policyARN(name))
 	if have == nil {
 		t.subject = tagParams(want.Tags)
-		t.step(Create, "", t.call("CreatePolicy", "PolicyName", name, "Path", want.Path, "Description", want.Description, "PolicyDocument", string(want.Document))).show(nil, want)
+		t.step(Create, "", t.call("CreatePolicy", "PolicyName", name,
+			"Path", want.Path, "Description", want.Description, "PolicyDocument", string(want.Document))).show(nil, want)
 		return
 	}
 	t.requireSame("path", cmp.Or(want.Path, "/"), cmp.Or(have.Path, "/"))
 	t.requireSame("description", want.Description, have.Description)
 	if !want.Document.equals(have.Document) {
-		t.step(Update, "document", t.call("CreatePolicyVersion", "PolicyDocument", string(want.Document), "SetAsDefault", "true")).show(have.Document, want.Document)
+		t.step(Update, "document", t.call("CreatePolicyVersion", "PolicyDocument", string(want.Document), "SetAsDefault", "true")).
+			show(have.Document, want.Document)
 	}
 	t.planTags("Policy", want.Tags, have.Tags)
 }
@@ -155,7 +159,8 @@ func (p *planner) planPolicy(name string, want, have *Policy) {
 func (p *planner) planProvider(issuer string, want, have *Provider) {
 	t := p.newTask(firstPhase, "provider", issuer, &want.source, "OpenIDConnectProviderArn", providerARN(issuer))
 	if have == nil {
-		t.step(Create, "", t.call("CreateOpenIDConnectProvider", slices.Concat([]string{"Url", issuer}, listParams("ClientIDList", want.ClientIDs), tagParams(want.Tags))...)).show(nil, want)
+		params := slices.Concat([]string{"Url", issuer}, listParams("ClientIDList", want.ClientIDs), tagParams(want.Tags))
+		t.step(Create, "", t.call("CreateOpenIDConnectProvider", params...)).show(nil, want)
 		return
 	}
 	t.planList("clientIDs", want.ClientIDs, have.ClientIDs, 0, "AddClientIDToOpenIDConnectProvider", "RemoveClientIDFromOpenIDConnectProvider", "ClientID", nil)
@@ -338,7 +343,9 @@ func (t *task) markUnbound(setting string, doc Document, put func(Document) step
 	_ = json.Unmarshal([]byte(doc), &members) // Load has checked it
 	members["Id"] = json.RawMessage(`"apply-has-been-interrupted"`)
 	text, _ := json.Marshal(members) // it has come from JSON
-	t.plan.preparations = append(t.plan.preparations, Change{Action: Update, Kind: t.kind, Name: t.name, Setting: setting, line: t.from.at(setting), run: put(Document(text))})
+	t.plan.preparations = append(t.plan.preparations, Change{
+		Action: Update, Kind: t.kind, Name: t.name, Setting: setting, line: t.from.at(setting), run: put(Document(text)),
+	})
 }
 
 // trustsNobody is the trust policy of a new role, until its policies are in place and the roles that it trusts exist.
@@ -356,8 +363,11 @@ func (p *planner) planRole(name string, want, have *Role) {
 	}
 	if have == nil {
 		t.step(Create, "", t.call("CreateRole", append(tagParams(want.Tags),
-			"Path", want.Path, "Description", want.Description, "MaxSessionDuration", duration, "AssumeRolePolicyDocument", trustsNobody)...),
-		).show(nil, Role{Path: want.Path, Description: want.Description, Tags: want.Tags, MaxSessionDuration: want.MaxSessionDuration})
+			"Path", want.Path, "Description", want.Description, "MaxSessionDuration", duration,
+			"AssumeRolePolicyDocument", trustsNobody)...),
+		).show(nil, Role{
+			Path: want.Path, Description: want.Description, Tags: want.Tags, MaxSessionDuration: want.MaxSessionDuration,
+		})
 		t.planRights("Role", &want.Holder, &Holder{})
 		planTrust()
 		return
@@ -367,7 +377,8 @@ func (p *planner) planRole(name string, want, have *Role) {
 	}
 	t.requireSame("path", cmp.Or(want.Path, "/"), cmp.Or(have.Path, "/"))
 	if t.manages("description") && want.Description != have.Description {
-		t.step(Update, "description", t.call("UpdateRole", "Description", cmp.Or(want.Description, iamapi.Blank))).show(have.Description, want.Description)
+		t.step(Update, "description", t.call("UpdateRole", "Description", cmp.Or(want.Description, iamapi.Blank))).
+			show(have.Description, want.Description)
 	}
 	if t.manages("maxSessionDuration") && cmp.Or(want.MaxSessionDuration, iam.DefaultSession) != cmp.Or(have.MaxSessionDuration, iam.DefaultSession) {
 		t.step(Update, "maxSessionDuration", t.call("UpdateRole", "MaxSessionDuration", duration)).

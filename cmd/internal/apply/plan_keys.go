@@ -70,11 +70,13 @@ func (t *task) planKey(id string, want, have *Key) {
 			t.step(Remove, "keys "+id+" (expired)", t.call("DeleteAccessKey", "AccessKeyId", id))
 		}
 	case have == nil:
-		t.step(Create, "keys "+id+when(want.Secret.text == "", " (unusable until the file gives its secret)"), create).show(nil, want)
+		t.step(Create, "keys "+id+when(want.Secret.text == "", " (unusable until the file gives its secret)"), create).
+			show(nil, want)
 	case expires != have.Expires && want.Secret.text == "":
 		t.add(want.at("expires"), "the key %s must be created again to change when it expires; give its secret", id)
 	case expires != have.Expires || have.hasOtherSecret:
-		t.step(Update, "keys "+id+" ("+cmp.Or(when(have.hasOtherSecret, "secret"), "expires")+")", sequence(t.call("DeleteAccessKey", "AccessKeyId", id), create)).
+		changed := cmp.Or(when(have.hasOtherSecret, "secret"), "expires")
+		t.step(Update, "keys "+id+" ("+changed+")", sequence(t.call("DeleteAccessKey", "AccessKeyId", id), create)).
 			show(have, Key{Secret: want.Secret, Expires: expires, Disabled: disabled})
 	case disabled != have.Disabled:
 		t.step(Update, "keys "+id+" ("+cmp.Or(when(disabled, "disabled"), "enabled")+")", setStatus)

@@ -217,7 +217,8 @@ func readNode(in *json.Decoder) (*yaml.Node, error) {
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: "null"}, err
 }
 
-// oneLine returns a value as a file could have it in one line, or "" if it is nil or an empty mapping. A Value shows where it comes from.
+// oneLine returns a value as a file could have it in one line, or "" if it is nil or an empty mapping.
+// A Value shows where it comes from.
 func oneLine(value any) string {
 	if value == nil || value == Document("") {
 		return ""
