@@ -16,6 +16,8 @@ import (
 
 	"apus/cmd/internal/apply"
 	"apus/impl/host"
+	"apus/impl/lib/caspaxos"
+	"apus/impl/storage/health"
 	"apus/impl/tools"
 	"apus/impl/tools/healthreport"
 )
@@ -229,8 +231,9 @@ func (c *Cluster) provisionOrPostpone(ctx context.Context, file *apply.File) err
 	return ctx.Err()
 }
 
-// recoverDrives runs "apus repair-voters" until ctx ends, which no operator can do for nodes that have no ports. The replicators
-// fill one empty device by themselves. But a partition that has lost two replicas, as it can with one of two drives, has no quorum to admit new ones.
+// recoverDrives runs "apus repair-voters" until the drives are repaired, which no operator can do for nodes that have no ports.
+// The replicators fill one empty device by themselves. But a partition that has lost two replicas, as it can with one of
+// two drives, has no quorum to admit new ones.
 func (c *Cluster) recoverDrives(ctx context.Context) {
 	h, postponed := c.newGroup().Host("repair", "repair"), c.drives.postponed
 	for pause := time.Second; host.Sleep(ctx, pause) == nil; pause = min(pause+time.Second, 10*time.Minute) {
@@ -244,5 +247,33 @@ func (c *Cluster) recoverDrives(ctx context.Context) {
 		if postponed != nil && postponed(ctx) == nil {
 			postponed = nil
 		}
+		if postponed != nil || !allDevicesVote(ctx, h, c.config.etc("")) {
+			continue
+		}
+		if err := c.drives.endReplacement(); err != nil {
+			c.log.Error("cannot record that the drives are repaired; the next start tries again", "error", err)
+		}
+		return
 	}
+}
+
+// allDevicesVote reports whether every partition that has voters has all of them. A device votes only once it has caught up.
+func allDevicesVote(ctx context.Context, h *host.Host, etc string) bool {
+	summary, err := healthreport.Check(ctx, *h, etc)
+	if err != nil {
+		return false
+	}
+	for i := range summary.Cluster.Rings {
+		r := &summary.Cluster.Rings[i]
+		voting := summary.Cluster.Voting(r)
+		if voting == health.NoVoting {
+			continue
+		}
+		for p := range uint32(r.Ring.Partitions()) {
+			if c := r.VoterCondition(p, voting); c != caspaxos.Complete && c != caspaxos.Unused {
+				return false
+			}
+		}
+	}
+	return true
 }

@@ -24,7 +24,7 @@ type membership struct {
 	Index   int    `json:"index"`
 	// Starts counts the cluster's starts. The drive with the most has the current configuration.
 	Starts uint64 `json:"starts"`
-	// Replaced is set once a node has begun again with an empty device.
+	// Replaced is set from when a node begins again with an empty device until the others have filled it.
 	Replaced bool `json:"replaced,omitempty"`
 }
 
@@ -248,6 +248,18 @@ func (c *Cluster) shareConfiguration() error {
 			return err
 		}
 		if err := copyChanged(filepath.Join(c.config.Dir, appliedFile), filepath.Join(dir, appliedFile)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// endReplacement records on every drive that no device is being filled any more.
+func (s *driveSet) endReplacement() error {
+	for index, dir := range s.dirs {
+		next, m := s.state, *s.state.Drives
+		m.Index, m.Replaced, next.Drives = index, false, &m
+		if err := next.write(filepath.Join(dir, stateFile)); err != nil {
 			return err
 		}
 	}

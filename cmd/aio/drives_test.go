@@ -98,6 +98,25 @@ func TestFirstDriveIsReplaced(t *testing.T) {
 	}
 }
 
+func TestReplacementEndsWithItsRepair(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for passes of the replicators")
+	}
+	t.Parallel()
+	dirs := newDrives(t, 3)
+	fill(t, onDrives(dirs...))
+	require.NoError(t, os.RemoveAll(dirs[0]))
+	aiotest.Start(t, onDrives(dirs...))
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		for _, dir := range dirs {
+			state, err := os.ReadFile(dir + "/aio.json")
+			assert.NoError(t, err)
+			assert.NotContains(t, string(state), "replaced")
+		}
+	}, 5*time.Minute, time.Second)
+	wantSpread(t, dirs)
+}
+
 // The first of two drives has two of the three replicas.
 func TestFirstOfTwoDrivesIsReplaced(t *testing.T) {
 	if testing.Short() {
