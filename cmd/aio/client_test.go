@@ -2,6 +2,7 @@ package aio_test
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"net/http"
@@ -54,10 +55,13 @@ func (c client) do(request, body string, headers ...string) response {
 		req.ContentLength = -1
 	}
 	if c.key != "" {
-		const payload = "UNSIGNED-PAYLOAD"
+		service, payload := "s3", "UNSIGNED-PAYLOAD"
+		if req.URL.Query().Get("Action") == "PutTarget" {
+			service, payload = "iam", fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
+		}
 		req.Header.Set("X-Amz-Content-Sha256", payload)
 		keys := aws.Credentials{AccessKeyID: c.key, SecretAccessKey: c.secret}
-		assert.NoError(c.t, v4.NewSigner().SignHTTP(req.Context(), keys, req, payload, "s3", c.region, time.Now()))
+		assert.NoError(c.t, v4.NewSigner().SignHTTP(req.Context(), keys, req, payload, service, c.region, time.Now()))
 	}
 	resp, err := c.cluster.Client().Do(req)
 	if err != nil {

@@ -249,11 +249,15 @@ func (k Key) copy(ctx context.Context, v Version, h http.Header) error {
 		return err
 	}
 	job := copier.Job{From: k.From, To: k.To.Bucket, Version: o.Version, Progress: k.Progress, Foreign: !k.To.KeepsIDs}
-	if job.Header = h; job.Foreign {
+	job.Header, job.Metadata = h, http.Header{}
+	if job.Foreign {
 		job.Header, job.Metadata = http.Header{}, h
 	}
 	if k.To.isApus {
 		maps.Copy(job.Header, historiesOf(o))
+	}
+	if k.To.isApus && o.Private { // in other stores, an object without an ACL is private
+		job.Metadata.Set("X-Amz-Acl", "bucket-owner-full-control") // every setting of object ownership accepts it
 	}
 	if _, err = job.Copy(ctx); err != nil || k.To.KeepsIDs {
 		return err

@@ -33,6 +33,8 @@ type Object struct {
 	HasID bool
 	// TagsHistory and HoldHistory are the headers of package replication. They are empty unless the store has sent them.
 	TagsHistory, HoldHistory string
+	// Private reports that the ACL of its bucket does not open it. Only apus says so, and only to replication.
+	Private bool
 }
 
 // Lock is the retention and the legal hold of a version.
@@ -57,6 +59,7 @@ func objectOf(v Version, resp *http.Response) *Object {
 	o.ETag, o.Size, o.Modified = strings.Trim(h.Get("Etag"), `"`), resp.ContentLength, max(0, modified.Unix())
 	o.HasID = cmp.Or(h.Get("X-Amz-Version-Id"), "null") != "null"
 	o.TagsHistory, o.HoldHistory = h.Get(replication.TagsHistoryHeader), h.Get(replication.HoldHistoryHeader)
+	o.Private = h.Get(replication.ACLHeader) == "private"
 	o.HasTags = cmp.Or(h.Get("X-Amz-Tagging-Count"), "0") != "0"
 	until, _ := time.Parse(time.RFC3339, h.Get("X-Amz-Object-Lock-Retain-Until-Date")) // zero if absent
 	o.Lock = Lock{retentionOf(h.Get("X-Amz-Object-Lock-Mode"), until), h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON"}

@@ -58,7 +58,7 @@ func (h *objectHandler) getObject() (*web.Response, error) {
 		return nil, err
 	}
 	c.addReplicationStatus(resp.Header)
-	c.showHistories(resp.Header)
+	c.showToReplication(resp.Header)
 	addTagCount(resp.Header)
 	addLockHeaders(resp.Header)
 	if err := h.sums.addToResponse(resp); err != nil {

@@ -5,13 +5,14 @@ import (
 
 	"apus/impl/middleware/access"
 	"apus/impl/swift"
+	"apus/impl/swift/replication"
 )
 
 // Swift has no ACLs for objects. An object that S3 has made private has a mark instead, which keeps its container's
 // ACL from opening it; see [access.PrivateHeader]. An object without the mark has the ACL of its bucket.
 
 // objectACLHeader, an extension of GetObjectAcl, is "private" for an object with the mark. In a private bucket, its grants do not show that.
-const objectACLHeader = "X-Amz-Apus-Acl"
+const objectACLHeader = replication.ACLHeader
 
 // isPrivateACL reports whether a canned ACL names only the owners of the object and the bucket.
 func isPrivateACL(canned string) bool {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"apus/impl/client/info"
+	"apus/impl/middleware/access"
 	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/swift"
 	"apus/impl/swift/replication"
@@ -31,11 +32,15 @@ func (c *call) checkHistories() error {
 	return nil
 }
 
-// showHistories adds the histories of a version to the response to a GET or HEAD of replication.
-func (c *call) showHistories(h http.Header) {
-	if c.background || c.header[replication.ReplicaHeader] != nil {
-		h.Set(replication.TagsHistoryHeader, replication.TagsHistoryOf(h))
-		h.Set(replication.HoldHistoryHeader, replication.HoldHistoryOf(h))
+// showToReplication adds the histories and the privacy of a version to the response to a GET or HEAD of replication.
+func (c *call) showToReplication(h http.Header) {
+	if !c.background && c.header[replication.ReplicaHeader] == nil {
+		return
+	}
+	h.Set(replication.TagsHistoryHeader, replication.TagsHistoryOf(h))
+	h.Set(replication.HoldHistoryHeader, replication.HoldHistoryOf(h))
+	if access.IsPrivate(h) {
+		h.Set(replication.ACLHeader, "private")
 	}
 }
 

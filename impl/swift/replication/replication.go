@@ -29,6 +29,8 @@ import (
 const (
 	StatusHeader  = "X-Amz-Replication-Status"
 	ReplicaHeader = "X-Amz-Apus-Replica"
+	// ACLHeader is "private" for a private object, in the responses to GetObjectAcl and to reads with ReplicaHeader.
+	ACLHeader = "X-Amz-Apus-Acl"
 	// SourceMeta is the ID that a copy has at its source. A copy that is out of order also has, after a space, the ID of the
 	// newest version that must be copied again after it.
 	SourceMeta = "X-Amz-Meta-Apus-Version"
