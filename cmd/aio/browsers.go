@@ -145,8 +145,8 @@ func (g *browserGuard) knowsHost(hostPort string) bool {
 }
 
 func refuseHost(req *web.Request) *web.Response {
-	return refuseBrowser(req, fmt.Sprintf("it does not respond to the name %.100q. Set your own keys with --user or MINIO_ROOT_USER, "+
-		"or add the name with --domain or MINIO_DOMAIN.", req.Host))
+	return refuseBrowser(req, fmt.Sprintf("it does not respond to the name %.100q. "+
+		"Set your own keys with --user or MINIO_ROOT_USER, or add the name with --domain or MINIO_DOMAIN.", req.Host))
 }
 
 func refuseOrigin(req *web.Request) *web.Response {

@@ -22,6 +22,12 @@ func (c client) uploadPart(path, body string) response {
 	return c.do(fmt.Sprintf("PUT %s?uploadId=%s&partNumber=1", path, id), body)
 }
 
+func (c swiftClient) asReseller() swiftClient {
+	login := c.http.want(200, "GET /auth/v1.0", "", "X-Auth-User", "admin:admin", "X-Auth-Key", "admin")
+	c.token = login.header.Get("X-Auth-Token")
+	return c
+}
+
 func TestBucketQuotaCountsEveryByte(t *testing.T) {
 	c, s := startForSwift(t, aio.Config{Consistency: aio.Strong})
 	s3, six := owner(t, c), "sixsix"
@@ -55,8 +61,7 @@ func TestBucketQuotaCountsEveryByte(t *testing.T) {
 func TestAccountQuotaCountsEveryByte(t *testing.T) {
 	c, s := startForSwift(t, aio.Config{Consistency: aio.Strong})
 	s3 := owner(t, c)
-	reseller := s
-	reseller.token = s.http.want(200, "GET /auth/v1.0", "", "X-Auth-User", "admin:admin", "X-Auth-Key", "admin").header.Get("X-Auth-Token")
+	reseller := s.asReseller()
 	s.want(201, "PUT /plain", "")
 	s.want(201, "PUT /versioned", "", "X-Versions-Enabled", "true")
 	reseller.want(204, "POST ", "", "X-Account-Quota-Bytes", "10")
@@ -100,8 +105,7 @@ func TestQuotaOfArchive(t *testing.T) {
 
 func TestAccountQuotaCountsArchives(t *testing.T) {
 	_, s := startForSwift(t, aio.Config{Consistency: aio.Strong})
-	reseller := s
-	reseller.token = s.http.want(200, "GET /auth/v1.0", "", "X-Auth-User", "admin:admin", "X-Auth-Key", "admin").header.Get("X-Auth-Token")
+	reseller := s.asReseller()
 	s.want(201, "PUT /archive", "")
 	s.want(201, "PUT /data", "", "X-History-Location", "archive")
 	reseller.want(204, "POST ", "", "X-Account-Quota-Bytes", "10")
@@ -125,8 +129,7 @@ func TestPolicyQuotaCountsArchiveOfAnotherPolicy(t *testing.T) {
 	require.NoError(t, os.WriteFile(etc+"swift.conf", append(text, "\n[storage-policy:1]\nname = silver\n"...), 0o600))
 	require.NoError(t, os.Link(etc+"object.ring.gz", etc+"object-1.ring.gz"))
 	_, s := startForSwift(t, cfg)
-	reseller := s
-	reseller.token = s.http.want(200, "GET /auth/v1.0", "", "X-Auth-User", "admin:admin", "X-Auth-Key", "admin").header.Get("X-Auth-Token")
+	reseller := s.asReseller()
 	s.want(201, "PUT /archive", "", "X-Storage-Policy", "silver")
 	s.want(201, "PUT /data", "", "X-History-Location", "archive")
 	reseller.want(204, "POST ", "", "X-Account-Quota-Bytes-Policy-Silver", "10")

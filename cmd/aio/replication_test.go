@@ -35,7 +35,8 @@ func TestReplicaOfPrivateObjectIsPrivate(t *testing.T) {
 		"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+"</ETag></Part></CompleteMultipartUpload>")
 
 	for key, status := range map[string]int{"public": 200, "private": 403, "parts": 403} {
-		require.Eventually(t, func() bool { return s3.do("HEAD /copy/"+key, "").status == 200 }, 30*time.Second, 50*time.Millisecond, key)
+		hasArrived := func() bool { return s3.do("HEAD /copy/"+key, "").status == 200 }
+		require.Eventually(t, hasArrived, 30*time.Second, 50*time.Millisecond, key)
 		assert.Equal(t, status, anonymous(t, c).do("GET /copy/"+key, "").status, key)
 	}
 }

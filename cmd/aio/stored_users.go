@@ -53,7 +53,9 @@ func (c *Config) replaceUsers(conf string) (string, bool) {
 
 	revokes := false
 	for _, line := range stored {
-		isOverwritten := slices.ContainsFunc(wanted, func(w string) bool { return layout.OptionName(w) == layout.OptionName(line) })
+		isOverwritten := slices.ContainsFunc(wanted, func(w string) bool {
+			return layout.OptionName(w) == layout.OptionName(line)
+		})
 		if !slices.Contains(wanted, line) && (isOverwritten || isReplaceable(line, lines)) {
 			edit.remove, revokes = append(edit.remove, line), true
 		}

@@ -68,8 +68,9 @@ func (s *Server) checkVersionsLocation(req *web.Request) *web.Response {
 	if req.Header[swift.BackendRequireVersions] == nil || s.savedHeaders["x-versions-location"] {
 		return nil
 	}
-	return web.Plain(http.StatusPreconditionFailed, "This cluster does not support the header X-Versions-Location. Its proxies need "+
-		"allow_versioned_writes = true in the filter versioned_writes, or its container servers allow_versions = true.")
+	return web.Plain(http.StatusPreconditionFailed, "This cluster does not support the header X-Versions-Location. "+
+		"Its proxies need allow_versioned_writes = true in the filter versioned_writes, "+
+		"or its container servers allow_versions = true.")
 }
 
 // New reads the options devices, mount_check, fallocate_reserve,

@@ -111,7 +111,7 @@ const (
 	BackendCondition = "X-Backend-Condition"
 )
 
-// BackendRequireVersions makes a container server without allow_versions refuse a write, instead of dropping its X-Versions-Location.
+// BackendRequireVersions makes a container server without allow_versions refuse X-Versions-Location instead of dropping it.
 const BackendRequireVersions = "X-Backend-Require-Versions-Location"
 
 // Static large objects and S3 multipart uploads.

@@ -99,7 +99,8 @@ func TestACLChangesUnderObjectLock(t *testing.T) {
 			swift.want(204, "POST "+bucket, "", "X-Container-Read", ".r:*")
 		}
 		put := func() string {
-			return "/data/o?versionId=" + owner.want(200, "PUT /data/o", "secret", acl, "public-read").header.Get("X-Amz-Version-Id")
+			stored := owner.want(200, "PUT /data/o", "secret", acl, "public-read")
+			return "/data/o?versionId=" + stored.header.Get("X-Amz-Version-Id")
 		}
 		old, current := put(), put()
 		owner.putInParts("/data/parts", "secret", acl, "public-read")

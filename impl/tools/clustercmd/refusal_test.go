@@ -53,7 +53,8 @@ func TestSetRefusesWhatWouldBreak(t *testing.T) {
 			b.refused("set proxy-server "+change, message)
 		}
 		for _, option := range []string{
-			"max_header_size=10", "max_request_line=10", "max_object_name_length=0", "container_listing_limit=0", "valid_api_versions=v2",
+			"max_header_size=10", "max_request_line=10", "max_object_name_length=0",
+			"container_listing_limit=0", "valid_api_versions=v2",
 		} {
 			b.refused("set swift swift-constraints "+option, strings.Replace(option, "=", " = ", 1))
 		}

@@ -77,8 +77,8 @@ func (f *filter) leaveToContainerServers(ctx context.Context, client *web.Reques
 	return f.next.Serve(ctx, &req)
 }
 
-// checkNewArchive returns an error response if a container's other settings keep it from using an archive. With object versioning,
-// the archive could not hold the links to its versions, so that no object could be overwritten any more.
+// checkNewArchive returns an error response if a container's other settings keep it from using an archive.
+// With object versioning, the archive could not hold the links to its versions, so that no object could be overwritten any more.
 func (f *filter) checkNewArchive(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	if denial := info.AuthorizeWrite(ctx, f.next, req); denial != nil {
 		return denial
