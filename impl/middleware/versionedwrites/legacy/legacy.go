@@ -20,15 +20,23 @@
 //
 // If the archive cannot be written, PUT and DELETE fail rather than lose a version: with 412
 // if the owner can fix the cause, and with 503 otherwise.
+//
+// # Quotas
+//
+// A PUT gets 413 if its copy does not fit within the quotas of the archive. A DELETE is never
+// refused for them. In history mode it fills the archive, so every PUT there needs an archive
+// that is within its quotas, even that of a new object.
 package legacy
 
 import (
 	"context"
 	"fmt"
 	"net/http"
+	"sync"
 
 	"apus/impl/client/info"
 	"apus/impl/middleware"
+	"apus/impl/middleware/quota"
 	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/policy"
 	"apus/impl/swift"
@@ -40,8 +48,8 @@ type Mode int
 
 // Modes.
 const (
-	// ByContainer applies if the option is unset. Containers whose setting predates the option
-	// remain versioned.
+	// ByContainer applies if the option is unset. X-Versions-Location is then stored as it is,
+	// by container servers that have allow_versions.
 	ByContainer Mode = iota
 	Allowed
 	Forbidden
@@ -55,6 +63,8 @@ type filter struct {
 	mover *archive.Mover
 
 	policies *policy.Set
+	// quotas returns the quota filters that precede this one. They are built later.
+	quotas func() []quota.Archiver
 }
 
 var _ web.Handler = (*filter)(nil)
@@ -66,7 +76,8 @@ func New(env *middleware.Env, mode Mode) web.Filter {
 		if env.Host != nil {
 			move.Clock = env.Host.Clock
 		}
-		return &filter{next, mode, move, env.Swift.Policies}
+		quotas := sync.OnceValue(func() []quota.Archiver { return middleware.AllProvided[quota.Archiver](env.Info) })
+		return &filter{next, mode, move, env.Swift.Policies, quotas}
 	}
 }
 
@@ -76,9 +87,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	switch {
 	case !ok || path.IsAccount():
 	case path.IsContainer():
-		if f.mode != ByContainer {
-			return f.serveContainer(ctx, req, path)
-		}
+		return f.serveContainer(ctx, req, path)
 	case req.Method == http.MethodPut || req.Method == http.MethodDelete:
 		return f.serveObject(ctx, req, version, path)
 	}
@@ -99,7 +108,10 @@ func (f *filter) serveObject(ctx context.Context, req *web.Request, version stri
 	if !withinLimit(req, path.Account, archiveName) {
 		return web.NewResponse(http.StatusForbidden)
 	}
-	w := &write{filter: f, req: req, version: version, path: path, archive: archiveName, strong: f.policies.IsStrong(settings.PolicyIndex)}
+	w := &write{
+		filter: f, req: req, version: version, path: path, archive: archiveName,
+		history: history, strong: f.policies.IsStrong(settings.PolicyIndex),
+	}
 	switch {
 	case req.Method == http.MethodPut, !history && req.Verbatim: // container sync repeats deletions, and each would remove a version
 		if errResp := w.archiveCurrent(ctx); errResp != nil {
