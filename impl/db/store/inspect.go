@@ -35,7 +35,7 @@ func inspect(f *broker.File, hasher swift.Hasher, file string) label.Condition {
 	var name swift.Path
 	err := f.Transact(context.Background(), false, func(t *broker.Tx) (err error) { name, err = t.Name(); return err })
 	switch {
-	case broker.IsDamage(err):
+	case broker.IsCorrupt(err):
 		return label.Corrupt
 	case err != nil:
 		return label.Unknown

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"path"
 	"strings"
@@ -66,14 +65,17 @@ func (d *db) quarantine(reason error) error {
 }
 
 // checkReadError returns nil if the cause of a read error is in the sectors of the database. The device may instead
-// have dropped out briefly, or fail all its reads.
+// have dropped out briefly, or fail reads of any file.
 func (d *db) checkReadError(reason error) error {
-	if !d.unreadable() {
+	p, isLost := d.pool, d.unreadable()
+	dev := label.Device{FS: p.host.FS, Dir: broker.DeviceOf(d.file), Data: LabelData(p.host, p.hasher, d.kind), Hasher: p.hasher}
+	if err := p.readErrors.Check(dev, p.host.Clock.Now()); err != nil {
+		return err
+	}
+	if !isLost {
 		return errors.New("transient read error: " + reason.Error())
 	}
-	p := d.pool
-	dev := label.Device{FS: p.host.FS, Dir: broker.DeviceOf(d.file), Data: LabelData(p.host, p.hasher, d.kind), Hasher: p.hasher}
-	return p.readErrors.Check(dev, p.host.Clock.Now())
+	return nil
 }
 
 // unreadable reports whether an existing file of the database cannot be read.
@@ -91,7 +93,7 @@ func (d *db) unreadable() bool {
 		if err != nil {
 			continue // the file or the device is gone
 		}
-		_, err = io.Copy(io.Discard, io.NewSectionReader(f, 0, 1<<62))
+		err = label.ReadThrough(f)
 		same, ierr := f.Is(f.Name())
 		_ = f.Close() // opened read-only
 		if err != nil && same && ierr == nil {

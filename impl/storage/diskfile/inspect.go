@@ -45,6 +45,8 @@ func inspect(fsys host.FS, hasher swift.Hasher, file string, readBody bool) labe
 	switch {
 	case errors.Is(err, errNoMetadata), errors.Is(err, host.ErrUnsupported):
 		return label.NoAttributes
+	case label.IsReadError(err):
+		return label.Unknown
 	case swift.Is(err, swift.Corrupt):
 		return label.Corrupt
 	case err != nil:
@@ -72,7 +74,10 @@ func inspectBody(f host.File, m Metadata) label.Condition {
 		return label.Unknown
 	}
 	f.DropCache(0, size)
-	if _, err := io.Copy(sum, io.NewSectionReader(f, 0, size)); err != nil || hex.EncodeToString(sum.Sum(nil)) != m[KeyETag] {
+	if _, err := io.Copy(sum, io.NewSectionReader(f, 0, size)); err != nil {
+		return label.Unknown
+	}
+	if hex.EncodeToString(sum.Sum(nil)) != m[KeyETag] {
 		return label.Corrupt
 	}
 	return label.Intact

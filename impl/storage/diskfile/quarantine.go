@@ -1,6 +1,7 @@
 package diskfile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -24,11 +25,17 @@ func (f *File) Quarantine(reason error) error {
 	return wrapError("diskfile.Quarantine", f.obj.Dir, f.quarantine(reason))
 }
 
+// errTransientRead means that a file stays in place, because it could be read after all.
+var errTransientRead = errors.New("the disk failed a read, which succeeded when it was repeated")
+
 // quarantine quarantines the object because its open .data file is corrupt. It returns
 // errChanged if the path now refers to another file, which may be intact: a newer one, or the
 // same one after a remount of the device.
 func (f *File) quarantine(reason error) error {
 	o := f.obj
+	if label.IsReadError(reason) && label.ReadThrough(f.file) == nil {
+		return cmp.Or(o.dev.checkReadError(), errTransientRead)
+	}
 	defer o.lock()()
 	same, err := f.file.Is(path.Join(o.Dir, f.name))
 	if notExist(err) || err == nil && !same {

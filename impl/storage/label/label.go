@@ -31,11 +31,14 @@
 // # Failing reads
 //
 // A file that cannot be read is quarantined, and replication writes it to other sectors. That is no
-// remedy if the disk fails every read. So a read error is first followed by reads of other files,
-// past the page cache ([ReadErrors]). If most of them fail, and at least ten, nothing is quarantined. If seven in
-// eight fail, the device is marked. A Guard that finds the mark takes a sample of its own, and refuses the
-// device until most reads work again. Only I/O errors count: wrong checksums can have a cause that all
-// disks share, such as a wrong configuration.
+// remedy if the disk fails most reads. So a read error is first followed by reads of other files,
+// past the page cache ([ReadErrors]). If most of them fail, and at least ten, nothing is quarantined, and the
+// device is marked. A Guard that finds the mark takes a sample of its own, and refuses the device until at most
+// four files of a sample fail. So a device either has its unreadable files repaired, or is out of service.
+//
+// A file whose data can be read at a later attempt is not quarantined ([ReadThrough]), or a disk that fails
+// some reads at random would collect intact copies without end. Only I/O errors count: wrong checksums can
+// have a cause that all disks share, such as a wrong configuration.
 //
 // # Format
 //

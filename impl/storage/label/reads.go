@@ -3,6 +3,7 @@ package label
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math/rand/v2"
 	"path"
@@ -20,14 +21,20 @@ import (
 const (
 	// minUnreadable is the least number of unreadable files that says anything about their disk.
 	minUnreadable = 10
-	// goodReads is the number of readable files with which a sample ends, if it has found no other.
+	// goodReads is the number of readable files with which the sample of a device in service ends, if it has found no other.
 	goodReads = 4
+	// maxBadFiles is the number of unreadable files in a sample with which a device still returns to service.
+	maxBadFiles = sampleSize / 8
 	// maxExamined bounds a sample of a device whose files are mostly empty.
 	maxExamined = 1024
 	// probedPartitions bounds the search of ProbeReads for a file.
 	probedPartitions = 32
 	// cacheUnit is the largest unit in which Linux caches a file. It drops only whole ones.
 	cacheUnit = 2 << 20
+	// A piece of a file is lost if readAttempts reads of it fail, or all that begin within readPatience.
+	pieceSize    = 64 << 10
+	readAttempts = 16
+	readPatience = 10 * time.Second
 )
 
 // RecheckInterval is how long a device may stay out of service after its reads work again.
@@ -39,17 +46,42 @@ type reads struct{ good, failed int }
 // mostFail reports whether the cause of the errors is probably not in the files.
 func (r reads) mostFail() bool { return r.failed >= minUnreadable && r.failed > r.good }
 
-// nearlyAllFail reports whether clients lose next to nothing if the device is not used.
-func (r reads) nearlyAllFail() bool { return r.failed >= minUnreadable && r.failed >= 7*r.good }
+// stillFail reports whether a device must stay out of service. The limit is far below that of mostFail, because a
+// device that returned by the luck of one sample would never be down for long enough for self-repair.
+func (r reads) stillFail() bool { return r.failed > maxBadFiles }
 
 // IsReadError reports whether an error comes from the disk or its file system, as opposed to a wrong checksum or a lack of memory.
 func IsReadError(err error) bool {
 	return errors.Is(err, host.ErrIO) || errors.Is(err, host.ErrCorrupt)
 }
 
-// add reads a byte of a file from the medium. A file that is empty, or gone, counts only if it cannot be examined.
+// ReadThrough reads a whole file, and repeats the reads that fail. If it returns nil, an earlier read error was
+// transient: the file is intact, and a copy from replication would be no better.
+func ReadThrough(f io.ReaderAt) error {
+	piece := make([]byte, pieceSize)
+	for at := int64(0); ; at += pieceSize {
+		switch err := readPiece(f, piece, at); {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		}
+	}
+}
+
+func readPiece(f io.ReaderAt, piece []byte, at int64) (err error) {
+	begun := host.StartStopwatch()
+	for range readAttempts {
+		if _, err = f.ReadAt(piece, at); !IsReadError(err) || begun.Elapsed() >= readPatience {
+			break
+		}
+	}
+	return err
+}
+
+// add reads one cacheUnit of a file from the medium. A file that is empty, or gone, counts only if it cannot be examined.
 func (r *reads) add(d Device, file string) {
-	switch n, err := d.readByte(file); {
+	switch n, err := d.readUnit(file); {
 	case IsReadError(err):
 		r.failed++
 	case n > 0:
@@ -57,7 +89,7 @@ func (r *reads) add(d Device, file string) {
 	}
 }
 
-func (d Device) readByte(file string) (n int, err error) {
+func (d Device) readUnit(file string) (n int, err error) {
 	f, err := d.FS.OpenFile(file, host.ReadOnly, 0)
 	if err != nil {
 		return 0, err
@@ -72,9 +104,9 @@ func (d Device) readByte(file string) (n int, err error) {
 	if err != nil || info.Size() == 0 {
 		return 0, err
 	}
-	at := rand.Int64N(info.Size())
-	f.DropCache(at-at%cacheUnit, cacheUnit)
-	return f.ReadAt(make([]byte, 1), at)
+	at := rand.Int64N(info.Size()) / cacheUnit * cacheUnit
+	f.DropCache(at, cacheUnit)
+	return f.ReadAt(make([]byte, min(cacheUnit, info.Size()-at)), at)
 }
 
 // sampleReads reads randomly chosen files until the sample is full, or enough accepts it.
@@ -82,7 +114,7 @@ func (d Device) sampleReads(enough func(reads) bool) (r reads) {
 	seen := map[string]bool{}
 	complete := func() bool {
 		full := r.good+r.failed >= sampleSize || len(seen) >= maxExamined
-		return full || r == reads{good: goodReads} || enough(r)
+		return full || enough(r)
 	}
 	take := func(dir string, depth, quota int) {
 		before := len(seen)
@@ -161,24 +193,21 @@ func (d Device) unmark() error {
 	return nil
 }
 
-// checkReads follows a read error. It returns a refusal if most files cannot be read, and takes the device out of service
-// if nearly all cannot.
+// checkReads follows a read error. If most files cannot be read, it takes the device out of service and returns the refusal.
+// One verdict does both, because a device that stays in service must have its files repaired.
 func (d Device) checkReads(now time.Time) *devices.Refusal {
-	r := d.sampleReads(func(reads) bool { return false })
+	r := d.sampleReads(func(r reads) bool { return r == reads{good: goodReads} })
 	if !r.mostFail() || d.isAccepted(now) {
 		return nil
 	}
-	if r.nearlyAllFail() {
-		_ = d.mark() // a disk that cannot be written either fails the probes of its writes
-	}
+	_ = d.mark() // a disk that cannot be written either fails the probes of its writes
 	return d.refuseUnreadable(r)
 }
 
-// recheckReads returns a refusal if a marked device still fails. Most reads must work again, so that a device at the
-// threshold does not come and go.
+// recheckReads returns a refusal if a marked device still fails.
 func (d Device) recheckReads() *devices.Refusal {
-	r := d.sampleReads(func(r reads) bool { return r == reads{failed: minUnreadable} })
-	if !r.mostFail() {
+	r := d.sampleReads(reads.stillFail)
+	if !r.stillFail() {
 		return nil
 	}
 	return d.refuseUnreadable(r)
@@ -191,7 +220,7 @@ func (d Device) refuseUnreadable(r reads) *devices.Refusal {
 		"which quarantines what cannot be read")
 }
 
-// ProbeReads reads one file, and takes the device out of service if it and nearly all others cannot be read. That finds a
+// ProbeReads reads one file, and takes the device out of service if it and most others cannot be read. That finds a
 // failed disk which no request touches. The error is that of listing the partitions.
 func (d Device) ProbeReads(now time.Time) error {
 	partitions, err := d.partitions()

@@ -1,6 +1,7 @@
 package label_test
 
 import (
+	"fmt"
 	"path"
 	"strings"
 	"testing"
@@ -80,23 +81,42 @@ func TestReadErrors(t *testing.T) {
 	}
 }
 
-// A disk that still has a third of its data may have the only copy, if one cause has hit many disks.
-func TestPartlyUnreadableDeviceStaysInService(t *testing.T) {
-	cluster(t, "", 1, func(t *testing.T, nodes []*node) {
-		n := nodes[0]
-		n.fill(30)
-		start(n)
-		n.failReads(20, host.ErrIO)
-		refusals := 0
-		for range 10 { // a sample can begin with readable files
-			if err := new(label.ReadErrors).Check(n.device(), n.Now()); err != nil {
-				refusals++
+// Whatever the share of unreadable files, a device that may not quarantine them is out of service.
+func TestDeviceIsRepairedOrOutOfService(t *testing.T) {
+	const objects = 30
+	for failing := range objects + 1 {
+		cluster(t, fmt.Sprint(failing), 1, func(t *testing.T, nodes []*node) {
+			n := nodes[0]
+			n.fill(objects)
+			start(n)
+			n.failReads(failing, host.ErrIO)
+			isRefused := false
+			for range 20 { // a sample can begin with readable files
+				isRefused = isRefused || new(label.ReadErrors).Check(n.device(), n.Now()) != nil
 			}
-		}
-		require.NotZero(t, refusals)
-		time.Sleep(3 * time.Second)
-		n.want("")
-	})
+			time.Sleep(3 * time.Second)
+			require.Equal(t, failing > objects/2, isRefused)
+			require.Equal(t, isRefused, n.guard.Admit(dir) != nil)
+		})
+	}
+}
+
+func TestDeviceReturnsWithAFewBadFiles(t *testing.T) {
+	for failing, want := range map[int]string{4: "", 5: label.CauseUnreadable, 15: label.CauseUnreadable} {
+		cluster(t, fmt.Sprint(failing), 1, func(t *testing.T, nodes []*node) {
+			n := nodes[0]
+			n.fill(30)
+			start(n)
+			n.failReads(30, host.ErrIO)
+			require.NoError(t, n.device().ProbeReads(n.Now()))
+			n.recoverReads()
+			n.failReads(failing, host.ErrIO)
+			for range 20 {
+				time.Sleep(label.RecheckInterval)
+				n.want(want)
+			}
+		})
+	}
 }
 
 func TestUnreadableDevice(t *testing.T) {

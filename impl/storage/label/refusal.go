@@ -71,15 +71,12 @@ func (d Device) isAccepted(now time.Time) bool {
 }
 
 // CheckQuarantine returns a refusal if most of a sample is corrupt. The cause is then probably not in
-// the files, and an auditor must leave them in place.
+// the files, and an auditor must leave them in place. Files that cannot be read are left to [ReadErrors].
 func (d Device) CheckQuarantine(ctx context.Context, now time.Time) *devices.Refusal {
 	s := d.Sample(ctx)
 	bad := s.Size() - s[Intact]
 	if bad < minCorrupt || bad <= s[Intact] || d.isAccepted(now) {
 		return nil
-	}
-	if r := d.checkReads(now); r != nil {
-		return r
 	}
 	return d.refuse(CauseCorrupt, fmt.Sprintf("%d of %d sampled %ss are corrupt", bad, s.Size(), d.Data.Server),
 		"Compare swift.conf with that of the other nodes, then check the kernel log, the controller and the disk",

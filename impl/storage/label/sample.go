@@ -33,7 +33,7 @@ const (
 	Misplaced              // its name does not have the hash of its directory
 	NoAttributes           // it has no metadata at all
 	Corrupt
-	Unknown // it is gone, busy or too large; it does not count
+	Unknown // it is gone, busy, unreadable or too large; it does not count
 )
 
 // Sample counts files by their condition.
