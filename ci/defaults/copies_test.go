@@ -82,7 +82,10 @@ func section(name string, own ...string) string {
 }
 
 func setupSwiftConf() string {
-	archive := []string{"name = archive", "policy_type = erasure_coding", "ec_type = isa_l_rs_cauchy", "ec_num_data_fragments = 4", "ec_num_parity_fragments = 2"}
+	archive := []string{
+		"name = archive", "policy_type = erasure_coding", "ec_type = isa_l_rs_cauchy",
+		"ec_num_data_fragments = 3", "ec_num_parity_fragments = 3",
+	}
 	return strings.Join([]string{
 		section("swift-hash", "swift_hash_path_suffix = $(openssl rand -hex 16)"),
 		section(defaults.PolicySection, "name = replicated", "default = yes"),
