@@ -50,11 +50,25 @@ func readFile(t *testing.T, name string) string {
 	return string(text)
 }
 
+// inEveryChart has the options for new stores that the chart of release 0.5 set, and that its installations must keep.
+// make chart-upgrade compares the result with that chart.
+var inEveryChart = []string{
+	"account_autocreate", "max_upload_part_num", "max_manifest_segments", "max_manifest_size", "allow_object_versioning",
+}
+
+func TestOptionsOfEveryChartAreForNewStores(t *testing.T) {
+	for _, name := range inEveryChart {
+		isIt := func(o defaults.Option) bool { return o.Name == name && o.Scope == defaults.NewStores }
+		require.True(t, slices.ContainsFunc(defaults.For("ACCOUNT"), isIt), "%s is not an option for new stores", name)
+	}
+}
+
 func chartDefaults() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "pipeline: [%s]\noptions:\n", strings.Join(defaults.Pipeline(), ", "))
 	for _, o := range defaults.For("ACCOUNT") {
-		fmt.Fprintf(&b, "  - {section: %q, name: %s, value: %q, allStores: %t}\n", o.Section, o.Name, o.Value, o.Scope == defaults.AllStores)
+		allStores := o.Scope == defaults.AllStores || slices.Contains(inEveryChart, o.Name)
+		fmt.Fprintf(&b, "  - {section: %q, name: %s, value: %q, allStores: %t}\n", o.Section, o.Name, o.Value, allStores)
 	}
 	return b.String()
 }

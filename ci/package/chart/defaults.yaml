@@ -6,10 +6,10 @@ options:
   - {section: "swift-constraints", name: max_meta_value_length, value: "2048", allStores: true}
   - {section: "swift-constraints", name: max_meta_count, value: "1024", allStores: true}
   - {section: "swift-constraints", name: max_header_size, value: "16384", allStores: true}
-  - {section: "app:proxy-server", name: account_autocreate, value: "true", allStores: false}
+  - {section: "app:proxy-server", name: account_autocreate, value: "true", allStores: true}
   - {section: "filter:healthcheck", name: check_storage, value: "true", allStores: true}
   - {section: "filter:s3api", name: immutable_parts, value: "true", allStores: true}
-  - {section: "filter:s3api", name: max_upload_part_num, value: "10000", allStores: false}
+  - {section: "filter:s3api", name: max_upload_part_num, value: "10000", allStores: true}
   - {section: "filter:s3api", name: any_region, value: "true", allStores: false}
   - {section: "filter:s3api", name: lifecycle, value: "true", allStores: true}
   - {section: "filter:s3api", name: round_up_last_modified, value: "false", allStores: false}
@@ -18,9 +18,9 @@ options:
   - {section: "filter:s3api", name: policies_in_swift_api, value: "true", allStores: false}
   - {section: "filter:s3api", name: cors_preflight_allow_origin, value: "*", allStores: false}
   - {section: "filter:s3api", name: anonymous_account, value: "AUTH_ACCOUNT", allStores: false}
-  - {section: "filter:slo", name: max_manifest_segments, value: "10000", allStores: false}
-  - {section: "filter:slo", name: max_manifest_size, value: "16777216", allStores: false}
-  - {section: "filter:versioned_writes", name: allow_object_versioning, value: "true", allStores: false}
+  - {section: "filter:slo", name: max_manifest_segments, value: "10000", allStores: true}
+  - {section: "filter:slo", name: max_manifest_size, value: "16777216", allStores: true}
+  - {section: "filter:versioned_writes", name: allow_object_versioning, value: "true", allStores: true}
   - {section: "filter:versioned_writes", name: allow_versioned_writes, value: "true", allStores: true}
   - {section: "account-auditor", name: interval, value: "300", allStores: false}
   - {section: "container-auditor", name: interval, value: "300", allStores: false}

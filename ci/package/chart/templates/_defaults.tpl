@@ -36,10 +36,9 @@ needs several steps. The answer is kept in the root context, because it takes lo
 {{- $ := first . }}
 {{- $section := last . }}
 {{- $isNew := include "apus.isNewStore" $ }}
-{{- $inEveryInstallation := list "account_autocreate" "max_upload_part_num" "max_manifest_segments" "max_manifest_size" "allow_object_versioning" }}
 {{- $account := include "apus.firstAccount" $ }}
 {{- range ($.Files.Get "defaults.yaml" | fromYaml).options }}
-{{- $applies := or $isNew .allStores (has .name $inEveryInstallation) }}
+{{- $applies := or $isNew .allStores }}
 {{- $lacksAccount := and (contains "ACCOUNT" .value) (not $account) }}
 {{- if and (eq .section $section) $applies (not $lacksAccount) }}
 {{ .name }} = {{ replace "ACCOUNT" $account .value }}
