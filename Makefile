@@ -42,7 +42,7 @@ RELEASE := $(or $(VERSION),0~$(shell git show -s --format=%cd --date=format:%Y%m
 STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(COMMIT)
 
 .PHONY: help deployments check fmt vet lint unit sim coverage nightly replay shrink explain determinism planted-bugs timeline-test mutate test test-long e2e conformance diff \
-        docker-test chart-test aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-tls bench-consistency bench-versioning bench-failover bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-gocloud s3-tests probe interop openstack takeover monitoring \
+        docker-test chart-test chart-upgrade aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-tls bench-consistency bench-versioning bench-failover bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-gocloud s3-tests probe interop openstack takeover monitoring \
         upgrade reloads races fuzz install package package-test cluster-test procedures-test growth-test clean build exact ladder bench-coded
 
 # "##@" begins a group of targets, and "##" describes one.
@@ -210,9 +210,11 @@ docker-test:
 	cd ci/containers && $(GO) test -count=1 -timeout 15m ./...
 
 ## chart-test: lint and render the Helm chart, and run its pods and the images under Docker, as root
-chart-test: build
-	ci/debian 'make chart-test' attr busybox-static ca-certificates memcached rsync
-	cd ci/kubernetes && $(GO) test -count=1 -timeout 20m -v ./...
+## chart-upgrade: install the chart and the image of the commit FROM (087059be) in that way, and upgrade them under load
+chart-upgrade: CHART_TEST = -run TestUpgradeUnderLoad -upgrade-from '$(FROM)'
+chart-test chart-upgrade: build
+	ci/debian 'make $@' attr busybox-static ca-certificates memcached rsync
+	cd ci/kubernetes && $(GO) test -count=1 -timeout 20m -v . $(CHART_TEST) $(ARGS)
 
 ##@ Benchmarks
 

@@ -18,7 +18,6 @@ type images struct{ apus, shell, memcached string }
 
 // TestContainers needs root, a Docker engine and the static binary bin/apus.
 func TestContainers(t *testing.T) {
-	require.Zero(t, os.Geteuid(), "the test must run as root, to give volumes to the pods' users")
 	built := loadImages(t)
 	t.Run("Images", func(t *testing.T) { testImages(t, built) })
 	t.Run("Lifecycle", func(t *testing.T) { testLifecycle(t, newCluster(t, built)) })
@@ -48,17 +47,24 @@ func docker(t *testing.T, args ...string) string {
 // loadImages builds the images of "make package", and one with Debian's memcached in place of
 // the image from a registry.
 func loadImages(t *testing.T) images {
+	require.Zero(t, os.Geteuid(), "the test must run as root, to give volumes to the pods' users")
 	dir, tag := t.TempDir(), uniqueName()
 	tool := filepath.Join(dir, "package")
 	run(t, "go", "build", "-C", "../..", "-o", tool, "./ci/package")
 	run(t, "../package/images", tool, "../../bin", dir, tag)
 	run(t, tool, "image", "--bin", "../../bin", "--out", dir+"/memcached.tar", "--version", tag+"-memcached", "--program", "/usr/bin/memcached")
-	load := func(file, name string) string {
-		docker(t, "load", "--input", filepath.Join(dir, file))
-		t.Cleanup(func() { docker(t, "rmi", name) })
-		return name
+	return images{
+		apus:      loadImage(t, dir+"/apus-image.tar", "apus:"+tag),
+		shell:     loadImage(t, dir+"/apus-shell-image.tar", "apus:"+tag+"-shell"),
+		memcached: loadImage(t, dir+"/memcached.tar", "apus:"+tag+"-memcached"),
 	}
-	return images{load("apus-image.tar", "apus:"+tag), load("apus-shell-image.tar", "apus:"+tag+"-shell"), load("memcached.tar", "apus:"+tag+"-memcached")}
+}
+
+// loadImage gives Docker the image in an archive until the test ends, and returns its name.
+func loadImage(t *testing.T, archive, name string) string {
+	docker(t, "load", "--input", archive)
+	t.Cleanup(func() { docker(t, "rmi", name) })
+	return name
 }
 
 // container is a Docker container that is removed by its ID when the test ends.
@@ -70,10 +76,13 @@ type container struct {
 func startContainer(t *testing.T, name string, args ...string) *container {
 	t.Helper()
 	c := &container{t: t, name: name, id: docker(t, append([]string{"create", "--pull=never"}, args...)...)}
+	artifacts := t.ArtifactDir() // kept with -artifacts
 	t.Cleanup(func() {
 		if c.id != "" && t.Failed() {
-			lines := strings.Split(c.logs(), "\n")
+			logs := c.logs()
+			lines := strings.Split(logs, "\n")
 			t.Logf("%s: %s\n%s", name, c.inspect(".State.Status"), strings.Join(lines[max(0, len(lines)-25):], "\n"))
+			require.NoError(t, os.WriteFile(filepath.Join(artifacts, c.id[:12]+".log"), []byte(name+"\n"+logs), 0o644))
 		}
 		c.remove()
 	})

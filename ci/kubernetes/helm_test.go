@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"helm.sh/helm/v4/pkg/chart/common"
 	"helm.sh/helm/v4/pkg/chart/common/util"
+	chartv2 "helm.sh/helm/v4/pkg/chart/v2"
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
 	"helm.sh/helm/v4/pkg/engine"
 	corev1 "k8s.io/api/core/v1"
@@ -111,11 +112,20 @@ func readValues(t *testing.T, texts ...string) map[string]any {
 	return merged
 }
 
-// render renders a revision of the release in a cluster that has the existing objects. With none,
-// that is what "helm template" does. Unknown and duplicate fields fail the test.
-func render(t *testing.T, revision int, existing objects, values ...string) (objects, error) {
-	chart, err := loader.Load(chartDir)
+func loadChart(t *testing.T, dir string) *chartv2.Chart {
+	chart, err := loader.Load(dir)
 	require.NoError(t, err)
+	return chart
+}
+
+// render is renderChart for the chart of the working tree.
+func render(t *testing.T, revision int, existing objects, values ...string) (objects, error) {
+	return renderChart(t, loadChart(t, chartDir), revision, existing, values...)
+}
+
+// renderChart renders a revision of the release in a cluster that has the existing objects. With none,
+// that is what "helm template" does. Unknown and duplicate fields fail the test.
+func renderChart(t *testing.T, chart *chartv2.Chart, revision int, existing objects, values ...string) (objects, error) {
 	release := common.ReleaseOptions{Name: releaseName, Namespace: namespace, Revision: revision, IsInstall: revision == 1, IsUpgrade: revision > 1}
 	top, err := util.ToRenderValues(chart, readValues(t, values...), release, nil)
 	if err != nil {

@@ -1,9 +1,7 @@
 package kubernetes
 
 import (
-	"crypto/hmac"
 	"crypto/rand"
-	"crypto/sha1"
 	"encoding/base64"
 	"fmt"
 	"net"
@@ -59,13 +57,8 @@ encryption: {enabled: true, existingSecret: keys}`, url, password)))
 	require.Equal(t, http.StatusUnauthorized, resp.StatusCode)
 
 	accessKey, secretKey := identity.AddEC2Credential(user)
-	for _, path := range []string{"/bucket", "/bucket/key"} {
-		date, mac := time.Now().UTC().Format(http.TimeFormat), hmac.New(sha1.New, []byte(secretKey))
-		fmt.Fprintf(mac, "PUT\n\n\n%s\n%s", date, path)
-		resp, text := c.do("PUT", path, strings.TrimPrefix(path, "/bucket"),
-			"Date", date, "Authorization", "AWS "+accessKey+":"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))
-		require.Equal(t, http.StatusOK, resp.StatusCode, text)
-	}
+	k.putS3(accessKey, secretKey, "/bucket", "")
+	k.putS3(accessKey, secretKey, "/bucket/key", "/key")
 
 	c.token = identity.IssueToken(user, time.Hour)
 	require.Equal(t, "/key", c.must("GET", "/bucket/key", ""))

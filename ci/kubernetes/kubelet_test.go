@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"net"
@@ -26,7 +27,9 @@ type pod struct {
 	*container
 	spec        *corev1.PodSpec
 	dir, ip     string
+	revision    string // of its template
 	annotations map[string]string
+	labels      map[string]string
 }
 
 // startPod does what the kubelet and the cluster's DNS server would. A pod of a StatefulSet has a
@@ -35,7 +38,8 @@ func (c *cluster) startPod(name, subdomain string, template *corev1.PodTemplateS
 	t, spec := c.t, &template.Spec
 	require.Len(t, spec.Containers, 1)
 	main, user := spec.Containers[0], spec.SecurityContext
-	p := &pod{spec: spec, dir: t.TempDir(), annotations: template.Annotations}
+	p := &pod{spec: spec, dir: t.TempDir(), annotations: template.Annotations, labels: template.Labels}
+	p.revision = revisionOf(template)
 	args := []string{
 		"--network", c.network, "--hostname", name, "--read-only", "--cap-drop=ALL", "--security-opt=no-new-privileges",
 		"--dns=127.0.0.1", "--dns-search=.", // no query leaves the network
@@ -73,9 +77,20 @@ func (c *cluster) startPod(name, subdomain string, template *corev1.PodTemplateS
 	return p
 }
 
+// revisionOf returns a name that changes with the template.
+func revisionOf(template *corev1.PodTemplateSpec) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(template.String())))
+}
+
+const claims = "persistentvolumeclaims"
+
 // claim returns the directory of a persistent volume claim, which it creates if necessary.
 func (c *cluster) claim(name string, group int64) string {
-	c.objects.add(&corev1.PersistentVolumeClaim{ObjectMeta: named(name)})
+	if c.workloads.get(claims, name) == nil {
+		claim := &corev1.PersistentVolumeClaim{ObjectMeta: named(name)}
+		c.objects.add(claim)
+		c.workloads.put(claims, claim)
+	}
 	dir := filepath.Join(c.volumes, name)
 	makeWritable(c.t, dir, group)
 	return dir

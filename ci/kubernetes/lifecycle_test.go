@@ -1,9 +1,13 @@
 package kubernetes
 
 import (
+	"crypto/hmac"
 	"crypto/rand"
+	"crypto/sha1"
+	"encoding/base64"
 	"fmt"
 	"io"
+	mathrand "math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -12,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 )
@@ -26,11 +31,13 @@ type client struct {
 	uploaded       map[string]string
 }
 
-// do sends a request. header holds alternating names and values.
-func (c *client) do(method, path, body string, header ...string) (*http.Response, string) {
-	service := c.objects["Service/"+prefix+"proxy"].(*corev1.Service)
-	req, err := http.NewRequest(method, "http://"+c.pod("proxy-0").address(service.Spec.Ports[0].TargetPort)+path, strings.NewReader(body))
-	require.NoError(c.t, err)
+// send sends a request to a random proxy. header holds alternating names and values. Any goroutine may call it.
+func (c *client) send(method, path, body string, header ...string) (*http.Response, string, error) {
+	proxies := *c.proxies.Load()
+	req, err := http.NewRequest(method, "http://"+proxies[mathrand.IntN(len(proxies))]+path, strings.NewReader(body))
+	if err != nil {
+		return nil, "", err
+	}
 	if c.token != "" {
 		req.Header.Set("X-Auth-Token", c.token)
 	}
@@ -38,11 +45,28 @@ func (c *client) do(method, path, body string, header ...string) (*http.Response
 		req.Header.Set(header[i], header[i+1])
 	}
 	resp, err := httpClient(time.Minute).Do(req)
-	require.NoError(c.t, err)
+	if err != nil {
+		return nil, "", err
+	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
+	return resp, string(text), err
+}
+
+// do sends a request that must get a response.
+func (c *client) do(method, path, body string, header ...string) (*http.Response, string) {
+	resp, text, err := c.send(method, path, body, header...)
 	require.NoError(c.t, err)
-	return resp, string(text)
+	return resp, text
+}
+
+// putS3 sends a PUT with a signature of version 2, which must succeed.
+func (c *cluster) putS3(accessKey, secretKey, path, body string) {
+	date, mac := time.Now().UTC().Format(http.TimeFormat), hmac.New(sha1.New, []byte(secretKey))
+	fmt.Fprintf(mac, "PUT\n\n\n%s\n%s", date, path)
+	authorization := "AWS " + accessKey + ":" + base64.StdEncoding.EncodeToString(mac.Sum(nil))
+	resp, text := (&client{cluster: c}).do("PUT", path, body, "Date", date, "Authorization", authorization)
+	require.Equal(c.t, 2, resp.StatusCode/100, "PUT %s: %s %s", path, resp.Status, text)
 }
 
 func (c *client) must(method, path, body string, header ...string) string {
@@ -55,6 +79,14 @@ func (c *client) must(method, path, body string, header ...string) string {
 func (c *client) upload(name string, repeats int) {
 	c.uploaded[name] = strings.Repeat(rand.Text(), repeats)
 	c.must("PUT", "/c/"+name, c.uploaded[name])
+}
+
+// fill creates the container c with objects of many sizes.
+func (c *client) fill() {
+	c.must("PUT", "/c", "")
+	for i := range 20 {
+		c.upload(fmt.Sprint("object", i), 1<<(i%17))
+	}
 }
 
 func (c *client) checkDownloads() {
@@ -72,6 +104,69 @@ func (c *cluster) files(ordinal int, extension string) []string {
 	files, err := filepath.Glob(c.volume(ordinal) + "/*/*/*/*/*." + extension)
 	require.NoError(c.t, err)
 	return files
+}
+
+// hasUploads reports whether a storage pod's volume has every uploaded object.
+func (c *client) hasUploads(ordinal int) bool {
+	stored := map[string]bool{}
+	for _, file := range c.files(ordinal, "data") {
+		body, err := os.ReadFile(file)
+		if !os.IsNotExist(err) { // a client may have overwritten it
+			require.NoError(c.t, err)
+		}
+		stored[string(body)] = true
+	}
+	for _, body := range c.uploaded {
+		if !stored[body] {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *cluster) awaitHealth() {
+	report := docker(c.t, "exec", c.pod("storage-0").id, "apus", "health", "--wait", patience.String())
+	require.Contains(c.t, report, "WHOLE. All copies")
+}
+
+// readFromOnePod deletes two of three storage pods, and returns the status of a download. Only an
+// eventual policy can serve it.
+func (c *client) readFromOnePod() int {
+	c.deletePod(c.pod("storage-1"))
+	c.deletePod(c.pod("storage-2"))
+	resp, _ := c.do("GET", "/v1/"+c.account+"/c/object0", "")
+	return resp.StatusCode
+}
+
+// shareBuckets creates three buckets with the object key: a private one, one whose policy lets everybody
+// read, and a web site whose ACL does so.
+func (c *client) shareBuckets(key string) {
+	c.must("PUT", "/private", "")
+	c.must("PUT", "/policy", "")
+	c.must("PUT", "/site", "", "X-Container-Read", ".r:*", "X-Container-Meta-Web-Index", "key")
+	for _, bucket := range []string{"/private", "/policy", "/site"} {
+		c.must("PUT", bucket+"/key", "body")
+	}
+	c.must("PUT", "/site/dir/key", "body")
+	c.putS3("admin:admin", key, "/policy?policy", `{"Version": "2012-10-17", "Statement": [`+
+		`{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::policy/*"}]}`)
+}
+
+// checkAnonymousAccess checks what a client without credentials can read from the buckets of shareBuckets.
+func (c *cluster) checkAnonymousAccess(isNewStore bool) {
+	for path, isOpen := range map[string]bool{
+		"/private/key":               false,
+		"/policy/key":                isNewStore,
+		"/site/key":                  isNewStore,
+		"/v1/AUTH_admin/private/key": false,
+		"/v1/AUTH_admin/policy/key":  isNewStore,
+		"/v1/AUTH_admin/site/key":    true,
+		"/v1/AUTH_admin/site/dir/":   isNewStore,
+	} {
+		resp, text := (&client{cluster: c}).do("GET", path, "")
+		want := map[bool]int{true: 2, false: 4}[isOpen]
+		assert.Equal(c.t, want, resp.StatusCode/100, "GET %s: %s %s", path, resp.Status, text)
+	}
 }
 
 // checkLogs checks that no pod has warned about its configuration, has been refused access to a
@@ -96,7 +191,7 @@ func (c *cluster) login() (_ *client, key string) {
 	return admin, key
 }
 
-// testLifecycle takes a release through installation, failures, growth and shrinking.
+// testLifecycle takes a release through installation, failures, growth and shrinking, under load.
 func testLifecycle(t *testing.T, k *cluster) {
 	require.NoError(t, k.apply())
 	waiting := &pod{spec: &podTemplates(k.release)["storage"].Spec, dir: t.TempDir()}
@@ -105,18 +200,35 @@ func testLifecycle(t *testing.T, k *cluster) {
 	k.reconcile()
 
 	c, key := k.login()
-	c.must("PUT", "/c", "")
-	for i := range 20 {
-		c.upload(fmt.Sprint("object", i), 1<<(i%17))
-	}
+	c.fill()
 	c.checkDownloads()
 	k.checkLogs(key)
 
-	for _, step := range []func(*testing.T, *client){changeAddress, emptyVolume, scaleUp, scaleDown, expire} {
-		step(t, c)
+	l := c.startLoad(true)
+	defer l.stop()
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T, *client)
+	}{
+		{"a change of address", changeAddress}, {"the replacement of a volume", replaceVolume},
+		{"growth", scaleUp}, {"shrinking", scaleDown},
+	} {
+		l.during(step.name, func() { step.run(t, c) })
 		c.checkDownloads()
 	}
+	l.finish()
+	c.checkDownloads()
+	for ordinal := range 3 {
+		await(t, "one replica of each object", patience, func() bool {
+			return c.hasUploads(ordinal) && len(c.files(ordinal, "data")) == len(c.uploaded)
+		})
+	}
+
+	expire(t, c)
+	c.shareBuckets(key)
+	c.checkAnonymousAccess(true)
 	k.checkLogs(key)
+	require.Equal(t, http.StatusServiceUnavailable, c.readFromOnePod(), "the policy must be strong")
 	for _, p := range k.pods {
 		k.deletePod(p)
 	}
@@ -132,18 +244,20 @@ func changeAddress(t *testing.T, c *client) {
 	c.reconcile()
 	require.NotEqual(t, old.ip, c.pod("storage-0").ip)
 	require.Equal(t, old.ip, c.pod("proxy-1").ip)
-	await(t, "the missed object", patience, func() bool { return len(c.files(0, "data")) == len(c.uploaded) })
+	await(t, "the missed object", patience, func() bool { return c.hasUploads(0) })
 	c.upload("direct", 10)
 	fromProxy := regexp.MustCompile(`"PUT /d1/\d+/AUTH_admin/c/direct" 201 .*"proxy-server`)
 	await(t, "the proxy's request at the new address", 10*time.Second, func() bool { return fromProxy.MatchString(c.pod("storage-0").logs()) })
 }
 
-func emptyVolume(t *testing.T, c *client) {
+// replaceVolume deletes a storage pod and its claim.
+func replaceVolume(t *testing.T, c *client) {
 	c.deletePod(c.pod("storage-1"))
+	c.workloads.delete(claims, filepath.Base(c.volume(1)))
 	require.NoError(t, os.RemoveAll(c.volume(1)))
 	c.reconcile()
-	await(t, "the emptied volume", patience, func() bool { return len(c.files(1, "data")) == len(c.uploaded) && len(c.files(1, "db")) == 2 })
-	require.Contains(t, docker(t, "exec", c.pod("storage-0").id, "apus", "health", "--wait", patience.String()), "WHOLE. All copies")
+	await(t, "the new volume", patience, func() bool { return c.hasUploads(1) && len(c.files(1, "db")) == 2 })
+	c.awaitHealth()
 }
 
 func scaleUp(t *testing.T, c *client) {
@@ -167,7 +281,7 @@ func scaleDown(t *testing.T, c *client) {
 	require.Nil(t, c.pod("storage-3"))
 	require.Empty(t, c.files(3, "data"))
 	for ordinal := range 3 {
-		require.Len(t, c.files(ordinal, "data"), len(c.uploaded))
+		require.True(t, c.hasUploads(ordinal), ordinal)
 	}
 	require.Contains(t, c.runJob("job"), "up to date")
 }

@@ -112,10 +112,7 @@ func testOwnCertificate(t *testing.T, k *cluster) {
 	require.Contains(t, k.runJob("job"), "now need 3 pods")
 	k.reconcile()
 	c, key := k.login()
-	c.must("PUT", "/c", "")
-	for i := range 20 {
-		c.upload(fmt.Sprint("object", i), 100)
-	}
+	c.fill()
 	storage := k.pod("storage-0")
 	_, err := httpClient(time.Minute).Get("http://" + storage.ip + ":6200/healthcheck")
 	require.Error(t, err)
