@@ -210,6 +210,7 @@ docker-test:
 	cd ci/containers && $(GO) test -count=1 -timeout 15m ./...
 
 ## chart-test: lint and render the Helm chart, and run its pods and the images under Docker, as root
+chart-test: CHART_TEST =
 ## chart-upgrade: install the chart and the image of the commit FROM (087059be) in that way, and upgrade them under load
 chart-upgrade: CHART_TEST = -run TestUpgradeUnderLoad -upgrade-from '$(FROM)'
 chart-test chart-upgrade: build
