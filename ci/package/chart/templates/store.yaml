@@ -1,5 +1,5 @@
-{{- if .Values.existingHashSecret }}
 # Records whether the store has begun with the present defaults, also for a later installation on its volumes.
+# Only a store with existingHashSecret reads it, but any store may move to that later.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -8,4 +8,3 @@ metadata:
     helm.sh/resource-policy: keep
 data:
   newStore: {{ include "apus.isNewStore" . | empty | not | quote }}
-{{- end }}
