@@ -13,6 +13,6 @@ func sickDiskBugs() []Mutant {
 		foundWith("cases", "cases=disks", "unreadable-disk-quarantines", "a disk that fails every read quarantines each object, and gets it again from replication", "disks/quarantined",
 			Edit{"impl/storage/diskfile/quarantine.go", "if label.IsReadError(reason) {", "if false {"}),
 		foundWith("cases", "cases=disks", "unreadable-disk-in-service", "a disk that fails every read stays in service, and apus health does not show it", "disks/unreported",
-			Edit{reads, "if r.nearlyAllFail() {", "if false {"}),
+			Edit{reads, "_ = d.mark()", "_ = d.mark"}),
 	}
 }

@@ -52,9 +52,9 @@ func For(account string) Set {
 		{PolicySection, "consistency", "strong", NewStores, "Reads reflect every acknowledged write, and overlapping requests lose nothing."},
 
 		{ConstraintsSection, "max_meta_name_length", "2048", AllStores, "Amazon's 2 KB of metadata can be one long name."},
-		{ConstraintsSection, "max_meta_value_length", "2048", AllStores, "They can be one long value."},
-		{ConstraintsSection, "max_meta_count", "1024", AllStores, "They can be many short items."},
-		{ConstraintsSection, "max_header_size", "16384", AllStores, "A signature can list the names of all those items."},
+		{ConstraintsSection, "max_meta_value_length", "2048", AllStores, "Amazon's 2 KB of metadata can be one long value."},
+		{ConstraintsSection, "max_meta_count", "1024", AllStores, "Amazon's 2 KB of metadata can be many short items."},
+		{ConstraintsSection, "max_header_size", "16384", AllStores, "A signature can list the names of all metadata items."},
 
 		{ProxySection, "account_autocreate", "true", NewStores, "A new user can create a bucket at once."},
 		{"filter:healthcheck", "check_storage", "true", AllStores, "A load balancer drops a proxy that cannot reach the storage servers."},
@@ -71,12 +71,12 @@ func For(account string) Set {
 		{s3, anonymousAccount, "AUTH_" + account, NewStores, "S3 clients without a key can use the public buckets of the first user's account."},
 
 		{"filter:slo", "max_manifest_segments", "10000", NewStores, "The largest multipart upload fits into a manifest."},
-		{"filter:slo", "max_manifest_size", "16777216", NewStores, "So do the names of its parts."},
+		{"filter:slo", "max_manifest_size", "16777216", NewStores, "A manifest has room for the names of 10,000 parts."},
 		{"filter:versioned_writes", "allow_object_versioning", "true", NewStores, "S3's versioning and Swift's `X-Versions-Enabled` work."},
 		{"filter:versioned_writes", "allow_versioned_writes", "true", AllStores, "Swift's `X-Versions-Location` and `X-History-Location` work."},
 
 		{"account-auditor", "interval", "300", NewStores, "Damage to an account database is found within minutes."},
-		{"container-auditor", "interval", "300", NewStores, "So is damage to a container database."},
+		{"container-auditor", "interval", "300", NewStores, "Damage to a container database is found within minutes."},
 		{"object-updater", "interval", "30", NewStores, "A listing soon gets the updates that it has missed."},
 		{ExpirerSection, "dequeue_from_legacy", "true", AllStores, "Expired objects and unused parts are deleted."},
 		{ExpirerSection, "s3_lifecycle_interval", "3600", AllStores, "Lifecycle rules are applied."},
