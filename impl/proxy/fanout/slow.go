@@ -239,10 +239,21 @@ func (n *Nodes) peersOf(device *ring.Device) []*ring.Device {
 // since distance cannot explain that it is slower than they are.
 func (n *Nodes) readPeersOf(device *ring.Device) []*ring.Device {
 	peers := n.peersOf(device)
-	if len(peers) == 1 && n.f.locator.locate(n.ring).distance(device) < elsewhere {
+	if len(peers) == 1 && n.isNear(device) {
 		return n.primaries
 	}
 	return peers
+}
+
+// isNear reports whether a device is in the proxy's region. A proxy on a machine of its own knows that only from read_affinity.
+func (n *Nodes) isNear(device *ring.Device) bool {
+	p := n.opts.Preferences
+	if p == nil || p.Sorting != ByAffinity {
+		return n.f.locator.locate(n.ring).distance(device) < elsewhere
+	}
+	return slices.ContainsFunc(n.primaries, func(other *ring.Device) bool {
+		return p.ReadAffinity.rank(device) < p.ReadAffinity.rank(other)
+	})
 }
 
 // lags reports whether a device is slow for any kind of request.

@@ -71,10 +71,15 @@ func TestReadsAvoidASlowDeviceUntilItRecovers(t *testing.T) {
 func TestReadsAvoidTheOnlyReplicaOfTheirRegionIfItIsSlow(t *testing.T) {
 	run(t, func(t *testing.T, w *cluster) {
 		w.ring.Slots()[1].Region, w.ring.Slots()[2].Region = 2, 3
-		w.f.locator.machine = addresses{w.ring.Slots()[0].IP}
 		w.respondAfter(slowResponse, 20*fastResponse, 20*fastResponse)
 		repeatFor(4*time.Second, 10*time.Millisecond, func() { w.readInOrder() })
 		require.False(t, w.readInOrder())
+
+		w.f.locator.machine = addresses{w.ring.Slots()[0].IP}
+		read := w.f.NodesFor(w.ring, 0, NodeOptions{Preferences: &Preferences{Sorting: Nearest}})
+		read.Method = http.MethodGet
+		nearest, _ := read.Next()
+		require.NotEqual(t, 0, nearest.ID, "the proxy shares the machine")
 	})
 }
 
