@@ -187,8 +187,13 @@ func (p *pass) maintainer(ctx context.Context, self *ring.Device, partition uint
 			a, err := p.voters(self).Vote(partitionName(partition), req)
 			return a, err == nil
 		}
-		if addr := p.ring.Slots()[id].ReplicationAddr(); !down[addr] || req.Probe {
-			a, ok, down[addr] = p.requestVote(ctx, id, partition, req)
+		addr := p.ring.Slots()[id].ReplicationAddr()
+		if down[addr] && !req.Probe {
+			return a, false
+		}
+		a, ok, silent := p.requestVote(ctx, id, partition, req)
+		if ok || silent { // a probe that has timed out says neither
+			down[addr] = silent
 		}
 		return a, ok
 	}
@@ -236,7 +241,7 @@ func (p *pass) syncFully(ctx context.Context, self *ring.Device, number uint32, 
 		if _, done, err = s.prepare(ctx); done || err != nil || s.wrongPart {
 			continue
 		}
-		x := &peer{dbTask: s, node: to}
+		x := &peer{dbTask: s, node: to, forVote: true}
 		if x.replicate(ctx); !x.ok {
 			return fmt.Errorf("%s is not up to date on %s/%s; %w", j.file, x.addr(), to.Device, errNotYet)
 		}

@@ -31,6 +31,7 @@ type peer struct {
 	missing      bool // it reported that it has no replica
 	unmounted    bool
 	acceptsFiles bool // it accepts files without rsync
+	forVote      bool // it will vote on the strength of what it receives
 	inSync       bool // there was nothing to exchange
 	// copyID is the ID of its replica, if that has just been made from the local file.
 	copyID string

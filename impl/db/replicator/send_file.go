@@ -53,8 +53,9 @@ func (x *peer) sendFile(ctx context.Context, call string, timeout time.Duration)
 	if !x.send(ctx, max(timeout, x.nodeTimeout), call, x.info.ID, name) {
 		return false
 	}
-	// The replicator and the sharder upload under the same name, so the peer may have got an older file.
-	return x.copyID == "" && !x.forSharder || x.confirms(ctx, x.info)
+	// A pass, a takeover and the sharder upload under the same name, so the peer may have got an older file.
+	mustConfirm := x.copyID != "" || x.forSharder || x.forVote
+	return !mustConfirm || x.confirms(ctx, x.info)
 }
 
 // introduceCopies gives the local replica, and those that were just made from its file, sync points
