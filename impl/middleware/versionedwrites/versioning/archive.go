@@ -185,7 +185,7 @@ func secondCopyTimestamp(stamp, first, written swift.Timestamp) swift.Timestamp 
 	return stamp
 }
 
-// updateLockedCopy gives the locked version id, which cannot be replaced, the tags and lifecycle marks of the object with
+// updateLockedCopy gives the locked version id, which cannot be replaced, the tags, ACL and lifecycle marks of the object with
 // header h. It returns 503 unless both have the same data. The proxy adds the object's lock to that version before it
 // replaces the object.
 func (o *objectRequest) updateLockedCopy(ctx context.Context, id swift.Timestamp, h http.Header) *web.Response {
@@ -193,13 +193,13 @@ func (o *objectRequest) updateLockedCopy(ctx context.Context, id swift.Timestamp
 	if head.Discard(); !head.OK() || web.BareETag(head.Header.Get("Etag")) != web.BareETag(h.Get("Etag")) {
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	changed := tagsAndMarks(h)
-	if maps.EqualFunc(changed, tagsAndMarks(head.Header), slices.Equal) {
+	changed := changeableMetadata(h)
+	if maps.EqualFunc(changed, changeableMetadata(head.Header), slices.Equal) {
 		return nil
 	}
 	post := o.mover.Request(o.req, http.MethodPost, o.version, o.versionPath(id))
 	maps.Copy(post.Header, changed)
-	metaupdate.Replace(post.Header, objectlock.TagsPrefix, metaupdate.LifecyclePrefix)
+	metaupdate.Replace(post.Header, changeablePrefixes()...)
 	resp := o.next.Serve(ctx, post)
 	if resp.Discard(); !resp.OK() {
 		return web.NewResponse(http.StatusServiceUnavailable)
@@ -207,10 +207,16 @@ func (o *objectRequest) updateLockedCopy(ctx context.Context, id swift.Timestamp
 	return nil
 }
 
-func tagsAndMarks(h http.Header) http.Header {
+// changeablePrefixes returns the prefixes of the metadata that a request can change in a locked version, apart from the lock.
+func changeablePrefixes() []string {
+	return []string{objectlock.TagsPrefix, objectlock.ACLPrefix, metaupdate.LifecyclePrefix}
+}
+
+// changeableMetadata returns the part of a header that has one of changeablePrefixes.
+func changeableMetadata(h http.Header) http.Header {
 	h = maps.Clone(h)
 	maps.DeleteFunc(h, func(name string, _ []string) bool {
-		return !strings.HasPrefix(name, objectlock.TagsPrefix) && !strings.HasPrefix(name, metaupdate.LifecyclePrefix)
+		return !slices.ContainsFunc(changeablePrefixes(), func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 	})
 	return h
 }
