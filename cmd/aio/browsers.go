@@ -122,11 +122,11 @@ func (g *browserGuard) mayBeRebound(req *web.Request) bool {
 
 // isFromBrowser reports whether a request has a header that browsers send and SDKs do not.
 //
-// A page can omit Origin and Referer from a GET, and in some browsers replace User-Agent. It can change Accept-Language,
+// A page can omit Origin from a GET, and in some browsers replace User-Agent. It can change Accept-Language,
 // but not remove it. The fetch of Node.js sends that too, but with Sec-Fetch-Mode, which a page cannot set and
-// a browser does not send to a foreign name over HTTP.
+// a browser does not send to a foreign name over HTTP. Referer shows nothing, because Hadoop's S3 client sends it.
 func isFromBrowser(h http.Header) bool {
-	if h["Origin"] != nil || h["Referer"] != nil || strings.HasPrefix(h.Get("User-Agent"), "Mozilla/") {
+	if h["Origin"] != nil || strings.HasPrefix(h.Get("User-Agent"), "Mozilla/") {
 		return true
 	}
 	return h["Accept-Language"] != nil && h["Sec-Fetch-Mode"] == nil

@@ -100,7 +100,7 @@ func TestForeignNamesOfAllAddresses(t *testing.T) {
 		want   int
 	}{
 		{"site.test:1", []string{"Origin", "http://site.test:1"}, 403},
-		{"site.test:1", []string{"Referer", "http://site.test:1/"}, 403},
+		{"site.test:1", []string{"Referer", "https://audit.example.org/hadoop/1/op_open/"}, 200},
 		{"site.test:1", []string{"User-Agent", browser}, 403},
 		{"site.test:1", []string{"User-Agent", "Boto3/1.40", "Accept-Language", ""}, 403},
 		{"minio:9000", []string{"User-Agent", browser}, 200},
