@@ -55,6 +55,10 @@ func TestBucketACLOpensNoPrivateObject(t *testing.T) {
 				c.want(403, "HEAD /data/"+key, "")
 			}
 			anyone.want(403, "GET /v1/AUTH_test/data/"+key, "")
+			if key != "link" { // that is public itself
+				guest.swift().want(403, "HEAD /data/"+key+"?symlink=get", "")
+				swift.want(200, "HEAD /data/"+key+"?symlink=get", "")
+			}
 			guest.want(403, "PUT /data/loot", "", "X-Amz-Copy-Source", "data/"+key)
 			guest.want(403, "PUT /data/"+key+"?acl", "", acl, "public-read")
 			guest.swift().want(403, "COPY /data/"+key, "", "Destination", "data/"+key)
@@ -74,6 +78,7 @@ func TestBucketACLOpensNoPrivateObject(t *testing.T) {
 		owner.want(200, "PUT /data/later?acl", "", acl, "public-read")
 		anyone.want(200, "GET /v1/AUTH_test/data/later", "")
 		anyone.want(200, "GET /data/later", "")
+		anyone.want(200, "HEAD /v1/AUTH_test/data/later?symlink=get", "")
 		if !hasGrants(t) {
 			guest.want(200, "PUT /data/own", "mine", acl, "private")
 			guest.want(200, "GET /data/own", "")

@@ -92,6 +92,14 @@ func (p *Permit) Guard(on Target, opens func(http.Header) bool) {
 	p.ensureLocked(on).opens = opens
 }
 
+// Guards reports whether a key has a guard.
+func (p *Permit) Guards(on Target) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	have := p.findLocked(on.Current())
+	return have != nil && have.opens != nil
+}
+
 // Opens reports whether the guard of a key, if it has one, lets the client see an object.
 func (p *Permit) Opens(on Target, object http.Header) bool {
 	var opens func(http.Header) bool

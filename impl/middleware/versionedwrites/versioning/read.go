@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"apus/impl/swift"
+	"apus/impl/swift/effect"
 	"apus/impl/web"
 )
 
@@ -28,7 +29,41 @@ func (f *filter) serveUnversioned(ctx context.Context, req *web.Request, version
 		resp.Discard()
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
+	return o.finishRead(ctx, resp)
+}
+
+// finishRead turns what a read of the key has found into the response for the client.
+func (o *objectRequest) finishRead(ctx context.Context, resp *web.Response) *web.Response {
+	if denial := o.guardLink(ctx, resp.Header); denial != nil {
+		resp.Abandon()
+		return denial
+	}
 	return o.addVersionHeaders(resp)
+}
+
+// guardLink returns an error response if a read with symlink=get has found a link whose version the client may not see.
+// The link has a copy of the version's metadata, but its ACL may be outdated.
+func (o *objectRequest) guardLink(ctx context.Context, link http.Header) *web.Response {
+	text, isLink := o.versionOfTarget(link.Get(targetHeader))
+	key, permit := effect.TargetOf(o.path), &o.req.Meta.Permit
+	if !isLink || !o.req.NeedsPermit() || !permit.Guards(key) {
+		return nil
+	}
+	id, _ := swift.ParseTimestamp(text) // versionOfTarget has checked it
+	head := o.head(ctx, id)
+	head.Discard()
+	version := head.Header
+	switch {
+	case head.Status == http.StatusNotFound: // only the link remembers it
+		version = link.Clone()
+		version.Del(versionsSymlinkHeader)
+	case !head.OK():
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	if !permit.Opens(key, version) {
+		return web.NewResponse(http.StatusForbidden)
+	}
+	return nil
 }
 
 // addVersionHeaders sets the version id on a response and replaces reserved names in its

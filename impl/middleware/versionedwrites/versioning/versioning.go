@@ -234,9 +234,9 @@ func (o *objectRequest) serveCurrent(ctx context.Context, client *web.Request, b
 	case req.Method == http.MethodPost:
 		return o.post(ctx)
 	case o.s3():
-		return o.addVersionHeaders(o.readCurrent(ctx, func(ctx context.Context) *web.Response { return o.forRepair().repairLink(ctx) }))
+		return o.finishRead(ctx, o.readCurrent(ctx, func(ctx context.Context) *web.Response { return o.forRepair().repairLink(ctx) }))
 	}
-	return o.addVersionHeaders(o.next.Serve(ctx, req))
+	return o.finishRead(ctx, o.next.Serve(ctx, req))
 }
 
 // objectRequest is a client's request for an object in a container that is or was versioned.
