@@ -229,7 +229,7 @@ func postAccount(c *call) *web.Response {
 	}
 	info.Clear(c.ctx, c.req, c.path)
 	resp := c.writeAccount(c.accountWriteHeader())
-	if resp.Status == http.StatusNotFound && c.opts.accountAutocreate {
+	if c.opts.accountAutocreate && c.failedForLackOfAccount(resp.Status) {
 		resp.Discard()
 		// A recently deleted account cannot be recreated; the response to the second POST
 		// reports that.
@@ -238,6 +238,12 @@ func postAccount(c *call) *web.Response {
 	}
 	c.exposeAccountACL(resp.Header)
 	return resp
+}
+
+// failedForLackOfAccount reports whether creating the account may let a POST succeed. After a ring change, one primary
+// lacks it until the next replication pass, and the failure of another then leaves no quorum.
+func (c *call) failedForLackOfAccount(status int) bool {
+	return status == http.StatusNotFound || status == http.StatusServiceUnavailable && c.accountIsIncomplete()
 }
 
 func deleteAccount(c *call) *web.Response {

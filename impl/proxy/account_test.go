@@ -2,6 +2,8 @@ package proxy
 
 import (
 	"net/http"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -29,6 +31,37 @@ func TestFirstContainerCompletesItsAccount(t *testing.T) {
 			require.Len(t, c.requestsTo("account", "PUT"), creations, "X-Account-Status: %q", status)
 		})
 	}
+}
+
+// A ring change has given the account a replica that lacks it, and the server of another replica is down.
+func TestAccountPostSurvivesAMissingReplicaAndAFailure(t *testing.T) {
+	run(t, "account_autocreate = yes\n", func(t *testing.T, c *cluster) {
+		var mu sync.Mutex
+		var servers []string // in the order of their first requests: the complete one, the new one, the failed one
+		created := false
+		script := func(w http.ResponseWriter, r *http.Request) {
+			mu.Lock()
+			defer mu.Unlock()
+			if !slices.Contains(servers, r.Host) {
+				servers = append(servers, r.Host)
+			}
+			switch at := slices.Index(servers, r.Host); {
+			case at >= 2:
+				w.WriteHeader(503)
+			case r.Method == http.MethodPut:
+				created = true
+				w.WriteHeader(202)
+			case at == 1 && !created:
+				w.WriteHeader(404)
+			default:
+				w.WriteHeader(204)
+			}
+		}
+		for _, method := range []string{"HEAD", "PUT", "POST"} {
+			c.scripts["account "+method] = script
+		}
+		require.Equal(t, 204, c.do(t, "POST", "/v1/a", "", "X-Account-Meta-A", "b").status)
+	})
 }
 
 // A slow lookup has cached its 404 after another request created the account and a container.
