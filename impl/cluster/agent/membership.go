@@ -88,6 +88,14 @@ func (a *Agent) discover(ctx context.Context) error {
 	return nil
 }
 
+// isRefused reports whether the other agents refuse this one, as they do after its removal. A machine that has been
+// restored from a snapshot may still take it for a member.
+func (a *Agent) isRefused() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.mu.standing != nil
+}
+
 func (a *Agent) setStanding(problem error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -135,7 +135,7 @@ type readResult struct {
 	Document  json.RawMessage `json:"document"`
 	Fence     uint64          `json:"fence"`
 	Freshness Freshness       `json:"freshness"`
-	// Abstains is Status.Abstains.
+	// Abstains tells the client to ask another agent: this one takes no part in the consensus, or the others refuse it.
 	Abstains bool `json:"abstains"`
 }
 
@@ -144,7 +144,7 @@ func (a *Agent) serveRead(ctx context.Context, want Freshness) readResult {
 	if !abstains {
 		s, got = a.read(ctx, want)
 	}
-	return readResult{s.doc.Encode(), s.fence, got, abstains}
+	return readResult{s.doc.Encode(), s.fence, got, abstains || got == Stale && a.isRefused()}
 }
 
 func readBody(req *web.Request, limit int64) ([]byte, error) {

@@ -69,6 +69,24 @@ func TestRestoredMachineRejoins(t *testing.T) {
 	}
 }
 
+// The snapshot still names a machine that has been shut out since. That one responds, but has no leader.
+func TestRestoredMachineRejoinsPastAFormerMember(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		all := s.found(4)
+		restored, former := all[1], all[2]
+		old := restored.backUp(wholeDir)
+		former.stop()
+		time.Sleep(10 * time.Second)
+		all[0].run("lock-out --yes s3")
+		former.start()
+		time.Sleep(20 * time.Second)
+		restored.stop()
+		restored.restore(wholeDir, old)
+		restored.start()
+		s.requireAgreement(slices.Delete(all, 2, 3))
+	})
+}
+
 func TestDamagedStateRejoins(t *testing.T) {
 	for _, damaged := range []string{"/raft", "/builders/"} {
 		inSite(t, func(t *testing.T, s *site) {
