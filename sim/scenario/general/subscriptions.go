@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -128,7 +129,9 @@ func (s *subscription) put(ctx context.Context, racer *message.Client) (applies 
 		s.Subscribe(s.wanted, r.endpoint.Now, func(xml string) bool {
 			result := b.PutNotification(ctx, xml, s.rng.IntN(proxies), tag)
 			b.note("PutBucketNotificationConfiguration %v, sent at %.3fs → %v", s.Rules[:s.wanted], begun.Seconds(), result)
-			if !result.OK() && !result.Indefinite() && !b.failedWrite && !b.disrupted && r.outages.health(begun) == ref.Healthy {
+			isCalm := !b.failedWrite && !b.disrupted && r.outages.health(begun) == ref.Healthy
+			isRightlyMissing := result.Status == http.StatusNotFound && b.mayBeDeleted()
+			if !result.OK() && !result.Indefinite() && isCalm && !isRightlyMissing {
 				b.violate("model/refused", "PutBucketNotificationConfiguration gets %v", result)
 			}
 			applies = result.OK() && (s.Strong || reachesAll())
@@ -136,6 +139,11 @@ func (s *subscription) put(ctx context.Context, racer *message.Client) (applies 
 		})
 	})
 	return applies
+}
+
+// mayBeDeleted reports whether the model allows that the bucket does not exist, as after a race of its creation and deletion.
+func (b *bucket) mayBeDeleted() bool {
+	return b.checker != nil && slices.ContainsFunc(b.checker.States(), func(s *ref.Bucket) bool { return !s.Exists })
 }
 
 // putRules calls send with the tag of a request that stores rules. In an eventual policy, a replica that has missed them could hide them
