@@ -267,13 +267,21 @@ func (m *completion) closedElsewhere(record *multipart.Record) (*multipart.Recor
 
 // finish deletes the marker of a completed upload. AbortMultipartUpload on a Python proxy
 // ignores the record: if the marker is already gone, the parts may be too.
-func (m *completion) finish() error {
+func (m *completion) finish(record *multipart.Record) error {
 	err := m.call.detached().doDiscard(m.call.request(http.MethodDelete, m.upload.Container, m.upload.Marker().Object))
 	if !hasErrorCode(err, s3err.NoSuchKey) {
 		return err
 	}
 	_, exists, err := m.records.Head(m.call.ctx, multipart.SegmentPath(m.upload.Account, m.parts[0].Path))
-	if err == nil && !exists {
+	if err != nil || exists {
+		return err
+	}
+	if !m.wroteManifest {
+		return m.upload.noSuchUpload()
+	}
+	// A repeated completion deletes the marker too, and the parts go when a client deletes or overwrites their object.
+	refs, err := (&multipart.Finder{Store: m.records}).Find(m.call.ctx, record)
+	if err == nil && refs.Any() {
 		return m.upload.noSuchUpload()
 	}
 	return err

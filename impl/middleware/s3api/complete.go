@@ -110,7 +110,7 @@ func (h *completeHandler) completeMultipartUpload() (*web.Response, error) {
 			record, err = m.commit()
 		}
 		if err == nil && record.State == multipart.Completed {
-			err = m.finish()
+			err = m.finish(record)
 		}
 		if err == nil && !m.wroteManifest {
 			err = c.reportCompletion(u, record, etag)

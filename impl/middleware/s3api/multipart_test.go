@@ -116,6 +116,31 @@ func (w *world) versionCount() int {
 	return strings.Count(w.ok("GET", "/bucket?versions", "").Body, "<Version>")
 }
 
+// Other requests repeat the completion and delete its object, before the request that has written the object responds.
+func TestCompletionThatHasTakenEffectSucceeds(t *testing.T) {
+	uploadModes(t, func(t *testing.T, fresh func() *world) {
+		for i := 0; ; i++ {
+			w := fresh()
+			list, id := w.uploadParts("/bucket/key", nil, "new")
+			var completed filtertest.Result
+			tookEffect := false
+			others := func() {
+				if tookEffect = w.s3("GET", "/bucket/key", "").Body == "new"; tookEffect {
+					w.s3("POST", "/bucket/key?uploadId="+id, list)
+					w.ok("DELETE", "/bucket/key", "")
+					w.collect()
+				}
+			}
+			if !w.interleave(i, func() { completed = w.s3("POST", "/bucket/key?uploadId="+id, list) }, others) {
+				break
+			}
+			if tookEffect && completed.Status != 200 {
+				t.Fatalf("at request %d: Complete %d %s", i, completed.Status, completed.Body)
+			}
+		}
+	})
+}
+
 func TestCompleteAndAbortHaveOneWinner(t *testing.T) {
 	uploadModes(t, func(t *testing.T, fresh func() *world) {
 		for _, abortInside := range []bool{true, false} {
