@@ -16,7 +16,7 @@ import (
 // Data describes what one kind of server stores on a device.
 type Data struct {
 	Server          string   // "account", "container" or "object"
-	Extensions      []string // of the files that Inspect understands
+	Extensions      []string // of the files that Inspect understands; a sample prefers the first, which has the content
 	LogDir          string   // of the write-ahead log, if any
 	NeedsAttributes bool
 	// Inspector returns a function that judges files of the device in dir without changing
@@ -124,8 +124,12 @@ func (d Device) dataDirs(parent string) ([]string, error) {
 func (d Device) walk(dir string, depth int, visit func(dir, file string) bool) (all bool, err error) {
 	names, err := d.list(dir)
 	if depth == 0 {
-		at := slices.IndexFunc(names, func(name string) bool { return slices.Contains(d.Data.Extensions, path.Ext(name)) })
-		return at < 0 || visit(dir, names[at]), err
+		for _, ext := range d.Data.Extensions {
+			if at := slices.IndexFunc(names, func(name string) bool { return path.Ext(name) == ext }); at >= 0 {
+				return visit(dir, names[at]), err
+			}
+		}
+		return true, err
 	}
 	for _, name := range names {
 		if path.Ext(name) != "" { // such as hashes.pkl

@@ -149,24 +149,24 @@ const enoughFiles = 10
 // failReads makes the disk fail all reads of data. It must quarantine nothing, and be out of service until it recovers.
 func (c *diskCase) failReads(ctx context.Context) error {
 	r, g := c.run, c.generator
-	for i := 0; i < 3*enoughFiles && c.countFiles("objects") < enoughFiles; i++ {
+	for i := 0; i < 3*enoughFiles && c.countObjects("objects") < enoughFiles; i++ {
 		g.keys = append(slices.Clip(g.keys), fmt.Sprint("d/more", i))
 		c.send(ctx, c.upload(g.keys[len(g.keys)-1]))
 	}
-	if c.countFiles("objects") < enoughFiles {
+	if c.countObjects("objects") < enoughFiles {
 		r.world.Mark("not checked: the disk has too few objects to count as failed")
 		return nil
 	}
 	time.Sleep(checkpointTime) // until then, the write-ahead log has the new objects too
 	r.disksMayFail = true
-	before := c.countFiles("quarantined")
+	before := c.countObjects("quarantined")
 	ran, err := c.during(ctx, "disk-eio", map[string]string{"op": "read", "path": "**.data"}, func() {
 		for _, key := range slices.Concat(g.keys, g.keys[:1], g.keys[:1]) {
 			c.send(ctx, reference.Op{Kind: reference.Get, Key: key})
 		}
 		r.pass(ctx, c.victim, sweep{kind: daemon.ObjectAuditor})
 		time.Sleep(labelTime)
-		if n := c.countFiles("quarantined") - before; n > 0 {
+		if n := c.countObjects("quarantined") - before; n > 0 {
 			c.violate("disks/quarantined", "the disk of %s fails all reads of data, and has quarantined %d files", c.node().Name, n)
 		}
 		if failing, output := c.isReportedFailing(ctx); !failing {
@@ -182,19 +182,20 @@ func (c *diskCase) failReads(ctx context.Context) error {
 	return nil
 }
 
-// countFiles counts the data files that are not empty in those directories of the disk whose names begin with prefix.
-func (c *diskCase) countFiles(prefix string) (n int) {
+// countObjects counts the objects with a data file that is not empty, in those directories of the disk whose names begin with prefix.
+func (c *diskCase) countObjects(prefix string) int {
+	objects := map[string]bool{}
 	fs, root := c.run.cluster.Inspect(c.victim), path.Join("/srv/node", c.node().Devices[0])
 	_ = harness.WalkFiles(fs, root, func(name string) error { // a check is exempt from faults
 		if !strings.HasPrefix(name, path.Join(root, prefix)) || path.Ext(name) != ".data" {
 			return nil
 		}
 		if info, err := fs.Stat(name); err == nil && info.Size() > 0 {
-			n++
+			objects[path.Dir(name)] = true
 		}
 		return nil
 	})
-	return n
+	return len(objects)
 }
 
 func (c *diskCase) isReportedFailing(ctx context.Context) (failing bool, output string) {
