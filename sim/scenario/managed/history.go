@@ -73,10 +73,13 @@ func (o *Operator) accept(i int, accepted *cluster.Document) {
 		doc = &document{Document: accepted, text: text}
 		o.commit(m, doc)
 	}
+	// While "recover" makes its checks, the machine's old agent may still restart.
+	joinedAfter := min(m.identity.recovery, o.history.recoveries())
 	if !bytes.Equal(doc.text, text) {
 		o.fail("agreement", "the agent of %s has another text of version %d than the others", m.name, doc.Version)
-	} else if doc.recovery != m.identity.recovery {
-		o.fail("foreign", "the agent of %s has joined after %d recoveries, and has accepted version %d from after %d", m.name, m.identity.recovery, doc.Version, doc.recovery)
+	} else if doc.recovery != joinedAfter {
+		o.fail("foreign", "the agent of %s has joined after %d recoveries, and has accepted version %d from after %d",
+			m.name, joinedAfter, doc.Version, doc.recovery)
 	}
 }
 
