@@ -1,12 +1,15 @@
 package proxy_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -126,6 +129,39 @@ func (a *aio) promiseRival(t testing.TB) {
 		Op: caspaxos.OpPromise, Device: 2, Power: 2, Ballot: swift.TimestampOf(time.Now().Add(time.Minute)), By: "rival", Acceptors: []int{0, 1, 2},
 	})
 	a.replicas(t, "/c/o")[2].send(t, "VOTE", "", string(text))
+}
+
+// A frozen disk responds to queries, but makes no promise and takes no write. A rival's write reaches one of the others
+// between the query and the promise of a write, which therefore gives up.
+func TestLostRaceBesideAFrozenDiskLeavesObjectReadable(t *testing.T) {
+	a := scheme{2, 1, 1, "strong"}.start(t)
+	a.assign(t, "object", 1, 0, 1, 2)
+	require.Equal(t, 201, a.do(t, "PUT", "/c", nil).status)
+	require.Equal(t, 201, a.putIfAbsent(t, "/c/o", "old"))
+	rival, at := a.replicas(t, "/c/o")[1], swift.TimestampOf(time.Now().Add(time.Millisecond))
+	time.Sleep(2 * time.Millisecond)
+	var raced atomic.Bool
+	f := func(server string, req *web.Request) *web.Response {
+		promises := false
+		if req.Method == caspaxos.MethodVote {
+			text, _ := io.ReadAll(req.Body)
+			req.Body, promises = bytes.NewReader(text), bytes.Contains(text, []byte(`"promise"`))
+		}
+		if server == "object2" && (promises || req.Method == "IMPORT") {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		if server == rival.server && promises && !raced.Swap(true) {
+			rival.send(t, "PUT", "", "rival", "X-Timestamp", at.Internal(), "Content-Type", "text/plain")
+		}
+		return nil
+	}
+	a.intercept.Store(&f)
+	require.Equal(t, 409, a.do(t, "PUT", "/c/o", strings.NewReader("loser"), swift.BackendIfMatch, md5Of("old")).status)
+	got := a.do(t, "GET", "/c/o", nil)
+	require.Equal(t, 200, got.status)
+	require.Contains(t, []string{"old", "rival"}, got.body)
+	a.failServers("object2")
+	require.Equal(t, "rival", a.do(t, "GET", "/c/o", nil).body)
 }
 
 func TestFinishedRaceNeedsOnlyAQuorum(t *testing.T) {

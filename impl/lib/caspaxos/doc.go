@@ -58,6 +58,9 @@
 // In both cases the state is chosen, and stays so. In a strongly consistent policy, a proxy that finds this
 // after a race tells the devices in doubt ([Votes.Settlement]). They record it, and any quorum can then decide.
 //
+// A device may also fail after it was sent a ballot, and then never get the state. So a proposer that gives up after the
+// promises withdraws its ballot ([OpWithdraw]), which then causes no doubt on the others.
+//
 // # Membership
 //
 // A wiped device has forgotten its promises and accepted writes, and a device that the ring

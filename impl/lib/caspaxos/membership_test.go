@@ -130,3 +130,32 @@ func TestCatchUpCausesDoubtBelowOwnPromise(t *testing.T) {
 		}
 	}
 }
+
+func TestWithdrawalEndsOnlyTheDoubtOfItsBallot(t *testing.T) {
+	promise := func(v Promise, ballot int64, by string) Promise {
+		v, ok := Membership{}.PromiseBallot(v, State{Time: at(1)}, at(1), at(ballot), by, nil)
+		require.True(t, ok)
+		return v
+	}
+	withdraw := func(v Promise, ballot int64, by string) Promise {
+		v, _ = v.Withdraw(at(ballot), by)
+		return v
+	}
+	raced := promise(promise(Promise{}, 3, "p"), 5, "q")
+	for name, c := range map[string]struct {
+		promise Promise
+		state   int64
+		inDoubt bool
+	}{
+		"not withdrawn":              {raced, 3, true},
+		"withdrawn":                  {withdraw(raced, 5, "q"), 3, false},
+		"withdrawn twice in a row":   {withdraw(promise(withdraw(raced, 5, "q"), 7, "r"), 7, "r"), 3, false},
+		"the earlier ballot remains": {withdraw(raced, 5, "q"), 2, true},
+		"by another proposer":        {withdraw(raced, 5, "p"), 3, true},
+		"after a later promise":      {withdraw(promise(raced, 7, "r"), 5, "q"), 3, true},
+		"after a catch-up":           {withdraw(raced.Merge(Promise{Ballot: at(4), Reported: at(1)}), 5, "q"), 3, true},
+		"before a catch-up":          {withdraw(raced, 5, "q").Merge(Promise{Ballot: at(4), Reported: at(1)}), 3, true},
+	} {
+		require.Equal(t, c.inDoubt, c.promise.InDoubt(at(c.state)), name)
+	}
+}

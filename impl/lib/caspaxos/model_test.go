@@ -261,6 +261,15 @@ func (m *model) client(yield func(struct{}) bool, name string) {
 	}
 	if verdict == Holds {
 		m.accept(yield, name, v, cfg, write{at: ballot, base: m.number(newest), exists: m.rng.IntN(4) > 0})
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(v.Responses)) {
+		m.call(yield, id, m.powers[ring], func(d *device) (a Response) {
+			if d.promise, a.Done = d.promise.Withdraw(ballot, name); a.Done {
+				m.counts["withdrawn"]++
+			}
+			return a
+		})
 	}
 }
 
@@ -579,7 +588,7 @@ func TestModel(t *testing.T) {
 	if written == 0 || fails == 0 || lost == 0 || rings == 0 || splits == 0 || divided == 0 {
 		t.Error("the model did not cover every kind of event")
 	}
-	requireCovered(t, counts, "written with an older ring", "checked with an older ring", "settled")
+	requireCovered(t, counts, "written with an older ring", "checked with an older ring", "settled", "withdrawn")
 }
 
 var runs = flag.Int("runs", 500, "number of seeds to run the model with")

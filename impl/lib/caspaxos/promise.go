@@ -37,6 +37,10 @@ type Promise struct {
 	// the current one. That proposer may have written to other devices without knowing the
 	// current state.
 	Doubt swift.Timestamp `json:"doubt"`
+	// Withdrawn reports that the proposer of Ballot will write nothing. Earlier then takes the place of Ballot as a cause of
+	// doubt: no lower ballot above it can have been used. A promise without Earlier cannot be withdrawn (format version 15).
+	Withdrawn bool            `json:"withdrawn,omitempty"`
+	Earlier   swift.Timestamp `json:"earlier,omitzero"`
 	// Acceptors lists the devices that may accept any of the promised ballots above the state at the last
 	// promise. If it is empty, every device may.
 	Acceptors []int `json:"acceptors,omitempty"`
@@ -58,11 +62,28 @@ func (s Membership) withFloor(v Promise) Promise {
 	return v
 }
 
+// usable returns the highest promised ballot with which a proposer may have written.
+func (v Promise) usable() swift.Timestamp {
+	if v.Withdrawn {
+		return v.Earlier
+	}
+	return v.Ballot
+}
+
+// Withdraw implements OpWithdraw. It reports false unless the ballot is the last that the device has promised.
+func (v Promise) Withdraw(ballot swift.Timestamp, by string) (Promise, bool) {
+	if v.Ballot != ballot || v.By != by || v.Earlier.IsZero() {
+		return v, false
+	}
+	v.Withdrawn = true
+	return v, true
+}
+
 // doubt returns the effective Doubt, given the timestamp of the current state.
 func (v Promise) doubt(now swift.Timestamp) swift.Timestamp {
 	d := v.Doubt
-	if v.Reported.Before(now) && v.Ballot.After(d) {
-		d = v.Ballot
+	if v.Reported.Before(now) && v.usable().After(d) {
+		d = v.usable()
 	}
 	if !d.After(now) || !now.IsZero() && now == v.Settled {
 		return swift.Timestamp{}
@@ -85,6 +106,9 @@ func (s Membership) PromiseBallot(v Promise, now State, seen, ballot swift.Times
 	}
 	p := Promise{Name: v.Name, Ballot: ballot, By: by, Generation: s.Generation, Reported: now.Time, Doubt: v.doubt(now.Time), Acceptors: acceptors}
 	p.Settled, p.Lost, p.LostMetadata = v.Settled, v.Lost, v.LostMetadata
+	if p.Earlier = v.usable(); p.Earlier.IsZero() {
+		p.Earlier = swift.NewTimestamp(1, 0) // below every ballot
+	}
 	return p, true
 }
 
@@ -177,7 +201,9 @@ func (v Promise) Merge(o Promise) Promise {
 }
 
 // withDoubt returns v with the doubt of a ballot up to v.Ballot, whose proposer was given the state reported.
+// v.Ballot stands for that ballot from now on, and so can no longer be withdrawn.
 func (v Promise) withDoubt(ballot, reported swift.Timestamp) Promise {
+	v.Withdrawn, v.Earlier = false, swift.Timestamp{}
 	if reported.Before(v.Reported) && ballot.After(v.Doubt) { // otherwise v has that doubt already
 		v.Doubt = ballot
 	}

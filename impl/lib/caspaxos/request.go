@@ -17,16 +17,17 @@ type Op string
 
 // Operations.
 const (
-	OpQuery   Op = "look" // only report the state
-	OpPromise Op = "promise"
-	OpInit    Op = "open" // start an incarnation
-	OpOffer   Op = "offer"
-	OpJoin    Op = "take"
-	OpRevert  Op = "revert"
-	OpFence   Op = "fence"
-	OpCatchUp Op = "vouch"
-	OpResign  Op = "resign" // end an incarnation
-	OpSettle  Op = "settle" // record that the write with Ballot is chosen
+	OpQuery    Op = "look" // only report the state
+	OpPromise  Op = "promise"
+	OpInit     Op = "open" // start an incarnation
+	OpOffer    Op = "offer"
+	OpJoin     Op = "take"
+	OpRevert   Op = "revert"
+	OpFence    Op = "fence"
+	OpCatchUp  Op = "vouch"
+	OpResign   Op = "resign"   // end an incarnation
+	OpSettle   Op = "settle"   // record that the write with Ballot is chosen
+	OpWithdraw Op = "withdraw" // record that the proposer By writes nothing with Ballot
 )
 
 // Request is a request to a device about one name, or about its partition.
@@ -89,6 +90,10 @@ func (m *VoterState) Handle(req *Request, name string, now State, seen swift.Tim
 	case OpSettle:
 		if promise.Ballot.After(req.Ballot) && promise.Settled.Before(req.Ballot) {
 			promise.Settled = req.Ballot
+			m.setPromise(promise)
+		}
+	case OpWithdraw:
+		if promise, done = promise.Withdraw(req.Ballot, req.By); done {
 			m.setPromise(promise)
 		}
 	case OpInit:
@@ -169,7 +174,7 @@ func (m *VoterState) mergePromises(promises []Promise, floor swift.Timestamp) {
 	for _, name := range slices.Sorted(maps.Keys(m.promises)) {
 		v := m.promises[name]
 		forgotten := slices.MinFunc([]swift.Timestamp{floor, v.Ballot}, swift.Timestamp.Compare)
-		if merged := v.withDoubt(forgotten, swift.Timestamp{}); merged.Doubt != v.Doubt {
+		if merged := v.withDoubt(forgotten, swift.Timestamp{}); !reflect.DeepEqual(merged, v) {
 			m.setPromise(merged)
 		}
 	}

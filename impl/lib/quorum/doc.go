@@ -49,7 +49,8 @@
 //
 // A conditional write that only a minority has accepted may still supersede a state that its condition
 // has never seen. A device that has promised such a ballot is in doubt, and does not make a state stable.
-// The doubt ends when all devices that were sent the ballot have the state, or with the next write. Until then reads are refused: writing
+// The doubt ends when all devices that were sent the ballot have the state, when the proposer withdraws the ballot, or with
+// the next write. Until then reads are refused: writing
 // the state again with a higher ballot would void concurrent POSTs and backdated writes. The proxies of a race, or else the next
 // read that meets the doubt, record its end on the devices, so that later reads need only a quorum.
 // Promises that a device has merged into its floor cause no doubt, because that would apply to all its
@@ -72,6 +73,8 @@
 //   - If a device was down while its partitions moved, a conditional write that got 503 there can
 //     still replace another write that got 503, even one that has been read since. Self-repair
 //     takes such a device back with its data. Any later write of the key ends the risk.
+//   - If a machine fails while its proxy is losing a race of conditional writes, and has a replica of that key, nobody
+//     withdraws the ballot. Reads of the key then get 503 until the machine returns or is replaced, or the key is written.
 //   - A CompleteMultipartUpload that is repeated after a 503 can get NoSuchUpload although its
 //     object exists. A read of the object is no proof that the write will last, and so only the
 //     request that has written the object reports success.

@@ -193,6 +193,12 @@ func (c *conditional) propose(
 		return a, at, false, clientGoneError(c.ctx)
 	}
 	refused := dropRejections(votes)
+	promised, writes := slices.Sorted(maps.Keys(votes.Responses)), false
+	defer func() {
+		if !writes {
+			c.withdraw(promised, at, proposer)
+		}
+	}()
 	voters := votersOf(votes)
 	if voters == nil {
 		return conflictResult(), at, true, nil
@@ -213,6 +219,7 @@ func (c *conditional) propose(
 	if c.checkProposal(seen, votes, voters, at) != nil {
 		return unavailable(), at, false, nil
 	}
+	writes = true
 	a, err = c.write(votes, *voters, at, proposer)
 	return a, at, false, err
 }
