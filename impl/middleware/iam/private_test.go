@@ -57,6 +57,7 @@ func TestBucketACLOpensNoPrivateObject(t *testing.T) {
 			anyone.want(403, "GET /v1/AUTH_test/data/"+key, "")
 			if key != "link" { // that is public itself
 				guest.swift().want(403, "HEAD /data/"+key+"?symlink=get", "")
+				guest.swift().want(403, "HEAD /data/"+key+"?symlink=get&version-id=null", "")
 				swift.want(200, "HEAD /data/"+key+"?symlink=get", "")
 			}
 			guest.want(403, "PUT /data/loot", "", "X-Amz-Copy-Source", "data/"+key)
