@@ -263,8 +263,13 @@ func (m *model) client(yield func(struct{}) bool, name string) {
 		m.accept(yield, name, v, cfg, write{at: ballot, base: m.number(newest), exists: m.rng.IntN(4) > 0})
 		return
 	}
+	m.withdraw(yield, name, v, ballot)
+}
+
+// withdraw tells the devices that have promised a ballot that nothing is written with it.
+func (m *model) withdraw(yield func(struct{}) bool, name string, v *Votes, ballot swift.Timestamp) {
 	for _, id := range slices.Sorted(maps.Keys(v.Responses)) {
-		m.call(yield, id, m.powers[ring], func(d *device) (a Response) {
+		m.call(yield, id, m.powers[v.Ring-1], func(d *device) (a Response) {
 			if d.promise, a.Done = d.promise.Withdraw(ballot, name); a.Done {
 				m.counts["withdrawn"]++
 			}
@@ -321,6 +326,7 @@ func (m *model) accept(yield func(struct{}) bool, name string, v *Votes, cfg *Co
 		}
 	case !unknown:
 		m.writes[number].outcome = "conflict"
+		defer m.withdraw(yield, name, v, w.at)
 	}
 	m.logf("%s: %d is %q", name, number, m.writes[number].outcome)
 }

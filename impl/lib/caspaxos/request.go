@@ -180,13 +180,14 @@ func (m *VoterState) mergePromises(promises []Promise, floor swift.Timestamp) {
 	}
 }
 
-// promisedBallots returns the promises and losses to pass on in a catch-up, sorted by name.
+// promisedBallots returns the promises and losses to pass on in a catch-up, sorted by name. A withdrawn ballot binds nobody.
 func (m *VoterState) promisedBallots() []Promise {
 	var out []Promise
 	for _, name := range slices.SortedFunc(maps.Keys(m.promises), strings.Compare) {
 		v := m.promises[name]
 		out = append(out, Promise{
-			Name: name, Ballot: v.Ballot, Reported: v.Reported, Doubt: v.Doubt, Settled: v.Settled, Lost: v.Lost, LostMetadata: v.LostMetadata,
+			Name: name, Ballot: v.usable(), Reported: v.Reported, Doubt: v.Doubt, Settled: v.Settled,
+			Lost: v.Lost, LostMetadata: v.LostMetadata,
 		})
 	}
 	return out

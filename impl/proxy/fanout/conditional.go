@@ -190,6 +190,7 @@ func (c *conditional) propose(
 	c.unsettled = acceptors
 	votes := c.collectVotes(caspaxos.OpPromise, acceptors, func(a *caspaxos.Request) { a.Ballot, a.By, a.Acceptors = at, proposer, acceptors })
 	if votes == nil {
+		c.withdraw(acceptors, at, proposer)
 		return a, at, false, clientGoneError(c.ctx)
 	}
 	refused := dropRejections(votes)

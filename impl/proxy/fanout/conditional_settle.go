@@ -25,9 +25,12 @@ func (f *Fanout) votersOf(ctx context.Context, nodes *Nodes, entity string, h ht
 // withdraw tells the nodes that have promised a ballot that it will not be used. In a strongly consistent policy, reads would
 // otherwise need the nodes that were sent the ballot and have not responded.
 func (c *conditional) withdraw(promised []int, ballot swift.Timestamp, proposer string) {
-	if c.r.Strong && len(promised) > 0 {
-		c.collectVotes(caspaxos.OpWithdraw, promised, func(a *caspaxos.Request) { a.Ballot, a.By = ballot, proposer })
+	if !c.r.Strong || len(promised) == 0 {
+		return
 	}
+	detached := *c
+	detached.ctx = context.WithoutCancel(c.ctx) // the client may have gone
+	detached.collectVotes(caspaxos.OpWithdraw, promised, func(a *caspaxos.Request) { a.Ballot, a.By = ballot, proposer })
 }
 
 // settle ends the doubt that a race has left on some nodes, if their votes show which write is chosen. Until

@@ -197,6 +197,9 @@ func (c *conditional) write(votes *caspaxos.Votes, voters caspaxos.Config, at sw
 	if err != nil {
 		return a, err
 	}
+	if o.stored+o.unknown == 0 {
+		c.withdraw(slices.Sorted(maps.Keys(votes.Responses)), at, proposer)
+	}
 	if o.stored == len(c.unsettled) {
 		c.unsettled = nil
 	}
