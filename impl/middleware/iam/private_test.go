@@ -94,6 +94,15 @@ func TestBucketACLOpensNoPrivateObject(t *testing.T) {
 	})
 }
 
+func TestWriteACLHidesNoObjectThatItCannotOverwrite(t *testing.T) {
+	variants(t, func(t *testing.T, owner client) {
+		owner.byName().swift().want(204, "POST /data", "", "X-Container-Read", ".r:*", "X-Container-Write", "test:tester3")
+		owner.want(204, "PUT /data?policy", document(`{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::data/*"}`))
+		owner.guest().want(403, "PUT /data/in/a?acl", "", "X-Amz-Acl", "private")
+		owner.want(200, "PUT /data/in/a?acl", "", "X-Amz-Acl", "private")
+	})
+}
+
 func TestACLChangesUnderObjectLock(t *testing.T) {
 	variants(t, func(t *testing.T, owner client) {
 		const acl, public = "X-Amz-Acl", "/v1/AUTH_test"

@@ -170,8 +170,10 @@ func (h *aclHandler) putCannedObjectACL(canned string) (*web.Response, error) {
 			}
 		}
 		change := http.Header{}
-		c.changePrivacy(change, object, isPrivateACL(canned))
-		return change, nil
+		if c.changePrivacy(change, object, isPrivateACL(canned)); len(change) == 0 {
+			return change, nil
+		}
+		return change, h.auth.checkChangeOfPrivacy()
 	})
 	if err != nil {
 		return nil, err

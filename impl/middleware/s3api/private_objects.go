@@ -5,6 +5,7 @@ import (
 
 	"apus/impl/middleware/access"
 	"apus/impl/swift"
+	"apus/impl/swift/effect"
 	"apus/impl/swift/replication"
 )
 
@@ -48,6 +49,20 @@ func (a *authorizer) guardPrivateObjects(object resourceRef) {
 func (a *authorizer) mayPublish(object http.Header) bool {
 	c := a.call
 	return a.byPolicy || c.identity().Owns(object) || a.allowedWithoutACL(http.MethodPut, c.object())
+}
+
+// checkChangeOfPrivacy returns an error if the client has only the bucket's write ACL, and a policy denies it PutObject.
+// That ACL covers the privacy of the request's object only because its holder could also upload the object again.
+func (a *authorizer) checkChangeOfPrivacy() error {
+	c := a.call
+	if a.byPolicy || c.swiftOwner || a.allowedWithoutACL(http.MethodPut, c.object()) {
+		return nil
+	}
+	upload := effect.ForAction("PutObject", c.on(c.object()), effect.Implied)
+	if v := a.decide([]effect.Effect{upload}, noACL); !v.Allowed() {
+		return c.refusal(v)
+	}
+	return nil
 }
 
 // allowedWithoutACL reports whether the auth filter admits a request for an object whatever the container's ACLs say.
