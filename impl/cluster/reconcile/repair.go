@@ -120,7 +120,10 @@ func checkExtent(next *cluster.Document, down []cluster.Selection, _ Observation
 			return waitf("all of zone r%dz%d is down, which looks like a network partition", sel.Node.Region, sel.Node.Zone)
 		}
 	}
-	all := slices.DeleteFunc(next.Disks(), func(sel cluster.Selection) bool { return sel.Disk.State == cluster.Failed })
+	all := slices.DeleteFunc(next.Disks(), func(sel cluster.Selection) bool {
+		hasLeftForGood := sel.Disk.State == cluster.Draining && !sel.Disk.Left.IsZero() // see clearMarks
+		return sel.Disk.State == cluster.Failed || hasLeftForGood
+	})
 	out := slices.DeleteFunc(slices.Clone(all), func(sel cluster.Selection) bool { return !sel.IsOut() })
 	if 4*len(out) > len(all) && slices.ContainsFunc(out, func(sel cluster.Selection) bool { return sel.Node != out[0].Node }) {
 		return waitf("%d of %d disks would be out, and the limit is a quarter", len(out), len(all))
@@ -259,7 +262,8 @@ func takeBack(d *cluster.Document, o Observation, w *Watch) (*cluster.Document, 
 	return next, "take " + names(back) + " back", nil
 }
 
-// clearMarks clears Out in the successor of d for the disks that work again, and returns them.
+// clearMarks clears Out in the successor of d for the disks that work again, and returns them. A drained disk
+// has no place in the rings to return to. It stays out until it is undrained, so that the age of its data is checked then.
 func clearMarks(d, next *cluster.Document, o Observation, w *Watch) (back []cluster.Selection) {
 	for _, sel := range next.Disks() {
 		if len(sel.Disk.Missed) > 0 { // it has yet to catch up; see clearMissed

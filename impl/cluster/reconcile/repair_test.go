@@ -316,6 +316,20 @@ func TestWhatIsOutBlocksNoChange(t *testing.T) {
 	require.Len(t, s.Nodes, 4)
 }
 
+func TestDrainedDiskThatStaysOutBlocksNoRepair(t *testing.T) {
+	s := newSite(t, 5, 1)
+	s.set("s1", cluster.Draining)
+	s.settle()
+	s.dead = []string{"s1"}
+	require.NoError(t, s.pass(time.Hour))
+	s.dead = nil
+	require.NoError(t, s.pass(time.Hour))
+	require.True(t, s.Nodes[0].Disks[0].Out)
+	s.dead = []string{"s2"}
+	require.NoError(t, s.pass(time.Hour))
+	require.Equal(t, []string{"s1:d0", "s2:d0"}, s.outside())
+}
+
 func TestReturnedMachineMakesRoomForTheNextRepair(t *testing.T) {
 	s := newSite(t, 4, 1)
 	s.dead = []string{"s1"}

@@ -206,7 +206,12 @@ func (o *Operator) checkSpread(step string, before, after *ring.Ring) {
 // awaitedReturn returns why self-repair has yet to take something back, or "".
 func (o *Operator) awaitedReturn() string {
 	for _, m := range o.running() {
-		if o.isOut(m) && o.node(m).State == cluster.Active {
+		n := o.node(m)
+		if n == nil || n.State != cluster.Active {
+			continue
+		}
+		isAwaited := func(d cluster.Disk) bool { return d.Out && d.State != cluster.Draining } // a drained disk stays out
+		if n.Out || slices.ContainsFunc(n.Disks, isAwaited) {
 			return fmt.Sprint(m.name, " works, and has not been taken back")
 		}
 	}
