@@ -97,6 +97,9 @@ func (s *strongRequest) unlessLost(ctx context.Context, e decision.Effect, err e
 
 // write sends the request of a committed effect.
 func (s *strongRequest) write(ctx context.Context, req *web.Request, at swift.Timestamp) error {
+	// The commit has called the hook of the write that the effect belongs to. That of the present request may read
+	// the key, and would then wait for this very effect.
+	req.BeforeWrite = nil
 	swift.UseReserve(req.Header, swift.CommittedReserve)
 	return s.send(ctx, req, at)
 }
