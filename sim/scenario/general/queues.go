@@ -52,11 +52,13 @@ func (l *replicaLog) noteExpiry(w replicaWrite, h http.Header, status int, befor
 	defer l.mu.Unlock()
 	old, known := l.expiring[w.replica]
 	delete(l.expiring, w.replica)
-	newest := w.at.After(l.lastWrite[w.replica]) // the metadata of a newer POST hides the expiry time of a slow PUT
+	l.changing[w.replica]--
+	overlapped := old != before || l.changing[w.replica] > 0 // a write that has not responded yet may have been stored
+	newest := w.at.After(l.lastWrite[w.replica])             // the metadata of a newer POST hides the expiry time of a slow PUT
 	if newest {
 		l.lastWrite[w.replica] = w.at
 	}
-	stored := status/100 == 2 && newest && old == before && l.moving[w.server] == 0
+	stored := status/100 == 2 && newest && !overlapped && l.moving[w.server] == 0
 	deleteAt := h.Get("X-Delete-At")
 	plain := w.method == http.MethodPut || w.method == http.MethodDelete || w.method == http.MethodPost && deleteAt != ""
 	if !stored || !plain || w.policy != "0" || l.run.consistency != eventual || h.Get(metaupdate.PhaseHeader) != "" {

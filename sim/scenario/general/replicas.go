@@ -52,6 +52,7 @@ type replicaLog struct {
 	expiring  map[replica]queueRow
 	dequeued  map[string]swift.Timestamp
 	lastWrite map[replica]swift.Timestamp // the newest that a request has brought
+	changing  map[replica]int             // the requests in progress that may change it
 	syncs     int                         // SSYNC requests
 }
 
@@ -63,6 +64,7 @@ func newReplicaLog(r *run) *replicaLog {
 		puts: map[string][]replicaWrite{}, errors: map[string]event.NodeError{}, changes: map[string][]*change{}, reports: map[string]bool{},
 		owed: map[rowOnNode]swift.Timestamp{}, delivered: map[rowOnNode]swift.Timestamp{}, probed: map[probe]bool{},
 		expiring: map[replica]queueRow{}, lastWrite: map[replica]swift.Timestamp{}, dequeued: map[string]swift.Timestamp{},
+		changing: map[replica]int{},
 	}
 }
 
@@ -148,6 +150,7 @@ func (l *replicaLog) serving(node string, kind daemon.Kind, req *web.Request) fu
 	}
 	if tag := message.Tag(req.Header.Get("X-Trans-Id")); req.Method != http.MethodGet && req.Method != http.MethodHead {
 		l.changes[tag] = append(l.changes[tag], c)
+		l.changing[w.replica]++
 	}
 	begun := l.run.world.Now()
 	return func(resp *web.Response) {
