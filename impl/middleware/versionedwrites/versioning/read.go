@@ -44,6 +44,11 @@ func (o *objectRequest) finishRead(ctx context.Context, resp *web.Response) *web
 // guardLink returns an error response if a read with symlink=get has found a link whose version the client may not see.
 // The link has a copy of the version's metadata, but its ACL may be outdated.
 func (o *objectRequest) guardLink(ctx context.Context, link http.Header) *web.Response {
+	if o.hidden == "" { // the settings may be from before versioning was enabled
+		versioned := *o
+		versioned.hidden, _ = hiddenContainer(o.path.Container)
+		o = &versioned
+	}
 	text, isLink := o.versionOfTarget(link.Get(targetHeader))
 	key, permit := effect.TargetOf(o.path), &o.req.Meta.Permit
 	if !isLink || !o.req.NeedsPermit() || !permit.Guards(key) {
