@@ -99,6 +99,10 @@ func TestWriteACLHidesNoObjectThatItCannotOverwrite(t *testing.T) {
 		owner.byName().swift().want(204, "POST /data", "", "X-Container-Read", ".r:*", "X-Container-Write", "test:tester3")
 		owner.want(204, "PUT /data?policy", document(`{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::data/*"}`))
 		owner.guest().want(403, "PUT /data/in/a?acl", "", "X-Amz-Acl", "private")
+
+		owner.want(204, "PUT /data?policy", document(`{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::data/*",
+			"Condition":{"StringEquals":{"s3:x-amz-acl":"private"}}}`))
+		owner.guest().want(403, "PUT /data/in/a?acl", `<AccessControlPolicy><Owner><ID>test:tester</ID></Owner><AccessControlList/></AccessControlPolicy>`)
 		owner.want(200, "PUT /data/in/a?acl", "", "X-Amz-Acl", "private")
 	})
 }

@@ -173,7 +173,7 @@ func (h *aclHandler) putCannedObjectACL(canned string) (*web.Response, error) {
 		if c.changePrivacy(change, object, isPrivateACL(canned)); len(change) == 0 {
 			return change, nil
 		}
-		return change, h.auth.checkChangeOfPrivacy()
+		return change, h.auth.checkChangeOfPrivacy(canned)
 	})
 	if err != nil {
 		return nil, err

@@ -52,14 +52,18 @@ func (a *authorizer) mayPublish(object http.Header) bool {
 }
 
 // checkChangeOfPrivacy returns an error if the client has only the bucket's write ACL, and a policy denies it PutObject.
-// That ACL covers the privacy of the request's object only because its holder could also upload the object again.
-func (a *authorizer) checkChangeOfPrivacy() error {
+// That ACL covers the privacy of the request's object only because its holder could also upload the object again,
+// with the canned ACL that it asks for.
+func (a *authorizer) checkChangeOfPrivacy(canned string) error {
 	c := a.call
 	if a.byPolicy || c.swiftOwner || a.allowedWithoutACL(http.MethodPut, c.object()) {
 		return nil
 	}
-	upload := effect.ForAction("PutObject", c.on(c.object()), effect.Implied)
-	if v := a.decide([]effect.Effect{upload}, noACL); !v.Allowed() {
+	upload := *c
+	upload.header = c.header.Clone()
+	upload.header.Set("X-Amz-Acl", canned) // the request may have a document instead
+	putObject := effect.ForAction("PutObject", c.on(c.object()), effect.Implied)
+	if v := a.withCall(&upload).decide([]effect.Effect{putObject}, noACL); !v.Allowed() {
 		return c.refusal(v)
 	}
 	return nil
