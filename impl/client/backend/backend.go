@@ -46,6 +46,8 @@
 //     is complete only once all nodes are upgraded.
 //   - resign and settle as the errand of a VOTE: End a former primary's membership, and record the winner of a race of
 //     conditional writes. Other nodes: refused, without harm.
+//   - withdraw as the errand of a VOTE (version 15): Ends the doubt about a ballot that its proposer will not use.
+//     Other nodes: refused, without harm.
 //   - reset as the errand of a VOTE: Begins a repair of voters. Other nodes: apus repair-voters refuses to begin.
 //   - retire as the errand of a VOTE, hands_over in its response, and handover and arrival in a roll, also in ballots (version
 //     14): Hand a vote over when a replica moves. Other nodes: ignored. In its partitions, a moving replica counts as down.

@@ -73,8 +73,9 @@
 //   - If a device was down while its partitions moved, a conditional write that got 503 there can
 //     still replace another write that got 503, even one that has been read since. Self-repair
 //     takes such a device back with its data. Any later write of the key ends the risk.
-//   - A ballot is not withdrawn if its proposer fails, or if a device has promised another one meanwhile. If one of the devices
-//     that were sent it fails too, reads of the key get 503 until that returns or is replaced, or the key is written.
+//   - A ballot is not withdrawn if its proposer fails. Nor is it withdrawn on a device that has promised it late, or that has
+//     promised another one or taken part in a catch-up meanwhile. If one of the devices that were sent the ballot fails too,
+//     reads of the key get 503 until that returns or is replaced, or the key is written.
 //   - A CompleteMultipartUpload that is repeated after a 503 can get NoSuchUpload although its
 //     object exists. A read of the object is no proof that the write will last, and so only the
 //     request that has written the object reports success.
