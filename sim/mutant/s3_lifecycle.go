@@ -31,7 +31,7 @@ func s3ConcurrencyBugs() []Mutant {
 	oldMetadata.Options = map[string]string{"features": "tags"} // a version is never replaced
 	return []Mutant{
 		inCases("mode=calm features=multipart,versioning,lock,tags", "s3-abort-unseen", "an S3 multipart upload that is concurrently completed and aborted is acknowledged, but loses its parts",
-			ignoreCompleteLease, ignoreManifestInFlight, Edit{dir + "commit.go", "if err == nil && !exists {", "if err != nil && !exists {"},
+			ignoreCompleteLease, ignoreManifestInFlight, Edit{dir + "commit.go", "if err != nil || exists {", "if err == nil || exists {"},
 			Edit{dir + "commit.go", "	case !open:\n", "	case !open && record.Closed():\n"},
 			ignoreManifestOnAbort),
 		inCases("mode=calm features=multipart,versioning,lock,tags", "s3-twins-lose-parts", "deleting one of two versions created from the same upload deletes the parts of the other",
