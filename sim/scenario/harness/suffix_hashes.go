@@ -134,7 +134,7 @@ func CompareSuffixHashes(ctx context.Context, c *cluster.Cluster, p partition, a
 			}
 		}
 	}
-	got, err := fetchHashes(ctx, c, p)
+	got, err := fetchCurrentHashes(ctx, c, p, disk)
 	if err != nil {
 		return err
 	}
@@ -177,6 +177,21 @@ func firstDifference(a, b map[string]string) (suffix string, found bool) {
 		return "", false
 	}
 	return slices.Min(suffixes), true
+}
+
+// fetchCurrentHashes requests the suffix hashes of a partition, and repeats the request if an object's file has appeared on
+// disk meanwhile. Proxies write without any client, for example the status of a notification target.
+func fetchCurrentHashes(ctx context.Context, c *cluster.Cluster, p partition, disk host.FS) (hashes map[string]string, err error) {
+	const attempts = 5
+	for range attempts {
+		before := strings.Split(listFiles(disk, p.dir()), "\n")
+		hashes, err = fetchHashes(ctx, c, p)
+		isNew := func(file string) bool { return strings.Count(file, "/") == 2 && !slices.Contains(before, file) } // suffix/hash/file
+		if err != nil || !slices.ContainsFunc(strings.Split(listFiles(disk, p.dir()), "\n"), isNew) {
+			break
+		}
+	}
+	return hashes, err
 }
 
 // fetchHashes requests the suffix hashes of a partition.
