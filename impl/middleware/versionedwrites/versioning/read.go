@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"apus/impl/swift"
-	"apus/impl/swift/effect"
 	"apus/impl/web"
 )
 
@@ -18,8 +17,7 @@ func (f *filter) serveUnversioned(ctx context.Context, req *web.Request, version
 	if location == "" && target == "" {
 		return resp
 	}
-	o := &objectRequest{filter: f, req: req, version: version, path: path}
-	o.hidden, _ = hiddenContainer(path.Container)
+	o := f.assumeVersioned(req, version, path)
 	_, isVersion := o.versionAt(location)
 	_, isLink := o.versionOfTarget(target)
 	if !isVersion && !isLink {
@@ -29,46 +27,13 @@ func (f *filter) serveUnversioned(ctx context.Context, req *web.Request, version
 		resp.Discard()
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	return o.finishRead(ctx, resp)
-}
-
-// finishRead turns what a read of the key has found into the response for the client.
-func (o *objectRequest) finishRead(ctx context.Context, resp *web.Response) *web.Response {
-	if denial := o.guardLink(ctx, resp.Header); denial != nil {
-		resp.Abandon()
-		return denial
-	}
 	return o.addVersionHeaders(resp)
 }
 
-// guardLink returns an error response if a read with symlink=get has found a link whose version the client may not see.
-// The link has a copy of the version's metadata, but its ACL may be outdated.
-func (o *objectRequest) guardLink(ctx context.Context, link http.Header) *web.Response {
-	if o.hidden == "" { // the settings may be from before versioning was enabled
-		versioned := *o
-		versioned.hidden, _ = hiddenContainer(o.path.Container)
-		o = &versioned
-	}
-	text, isLink := o.versionOfTarget(link.Get(targetHeader))
-	key, permit := effect.TargetOf(o.path), &o.req.Meta.Permit
-	if !isLink || !o.req.NeedsPermit() || !permit.Guards(key) {
-		return nil
-	}
-	id, _ := swift.ParseTimestamp(text) // versionOfTarget has checked it
-	head := o.head(ctx, id)
-	head.Discard()
-	version := head.Header
-	switch {
-	case head.Status == http.StatusNotFound: // only the link remembers it
-		version = link.Clone()
-		version.Del(versionsSymlinkHeader)
-	case !head.OK():
-		return web.NewResponse(http.StatusServiceUnavailable)
-	}
-	if !permit.Opens(key, version) {
-		return web.NewResponse(http.StatusForbidden)
-	}
-	return nil
+// assumeVersioned returns a request for which the container counts as versioned, whatever its settings say.
+func (f *filter) assumeVersioned(req *web.Request, version string, path swift.Path) *objectRequest {
+	hidden, _ := hiddenContainer(path.Container)
+	return &objectRequest{filter: f, req: req, version: version, path: path, hidden: hidden}
 }
 
 // addVersionHeaders sets the version id on a response and replaces reserved names in its

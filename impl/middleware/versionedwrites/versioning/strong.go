@@ -419,14 +419,14 @@ func (s *strongRequest) rewrite(ctx context.Context, op decision.Op) *web.Respon
 // version first finishes it, and so does a majority read, whose caller must know of every write that can still take effect.
 func (s *strongRequest) read(ctx context.Context, id string, at swift.Timestamp) (resp *web.Response) {
 	if id == "" && !info.RequiresMajority(s.req) {
-		return s.finishRead(ctx, s.readCurrent(ctx, s.repair))
+		return s.addVersionHeaders(s.readCurrent(ctx, s.repair))
 	}
 	if err := s.txn.Begin(ctx); err != nil {
 		return s.failure(ctx, err)
 	}
 	position := s.txn.Position()
 	if id == "" {
-		resp = s.finishRead(ctx, s.readCurrent(ctx, s.repair))
+		resp = s.addVersionHeaders(s.readCurrent(ctx, s.repair))
 	} else {
 		resp = s.readVersionID(ctx, id, at)
 	}

@@ -110,10 +110,6 @@ func (o *objectRequest) readNull(ctx context.Context) *web.Response {
 		resp.Abandon() // the current object is a version
 		return web.NewResponse(http.StatusNotFound)
 	}
-	if denial := o.guardLink(ctx, resp.Header); denial != nil {
-		resp.Abandon()
-		return denial
-	}
 	if resp.OK() {
 		resp.Header.Set(versionHeader, nullVersion)
 	}

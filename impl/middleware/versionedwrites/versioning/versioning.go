@@ -103,7 +103,7 @@ func clockOf(env *middleware.Env) host.Clock {
 
 func newFilter(next web.Handler, sw *config.Swift, clock host.Clock) *filter {
 	mover := &archive.Mover{Next: next, Source: source, MaxFileSize: sw.Limits.MaxFileSize, Reserved: true, Clock: clock}
-	return &filter{next: next, mover: mover, policies: sw.Policies, limits: &sw.Limits}
+	return &filter{next: linkGuard{next, mover}, mover: mover, policies: sw.Policies, limits: &sw.Limits}
 }
 
 // Serve handles account listings and container and object requests of the client API.
@@ -234,9 +234,9 @@ func (o *objectRequest) serveCurrent(ctx context.Context, client *web.Request, b
 	case req.Method == http.MethodPost:
 		return o.post(ctx)
 	case o.s3():
-		return o.finishRead(ctx, o.readCurrent(ctx, func(ctx context.Context) *web.Response { return o.forRepair().repairLink(ctx) }))
+		return o.addVersionHeaders(o.readCurrent(ctx, func(ctx context.Context) *web.Response { return o.forRepair().repairLink(ctx) }))
 	}
-	return o.finishRead(ctx, o.next.Serve(ctx, req))
+	return o.addVersionHeaders(o.next.Serve(ctx, req))
 }
 
 // objectRequest is a client's request for an object in a container that is or was versioned.
