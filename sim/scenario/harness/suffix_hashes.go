@@ -181,8 +181,10 @@ func firstDifference(a, b map[string]string) (suffix string, found bool) {
 
 // fetchCurrentHashes requests the suffix hashes of a partition, and repeats the request if an object's file has appeared on
 // disk meanwhile. Proxies write without any client, for example the status of a notification target.
-func fetchCurrentHashes(ctx context.Context, c *cluster.Cluster, p partition, disk host.FS) (hashes map[string]string, err error) {
+func fetchCurrentHashes(ctx context.Context, c *cluster.Cluster, p partition, disk host.FS) (map[string]string, error) {
 	const attempts = 5
+	var hashes map[string]string
+	var err error
 	for range attempts {
 		before := strings.Split(listFiles(disk, p.dir()), "\n")
 		hashes, err = fetchHashes(ctx, c, p)
