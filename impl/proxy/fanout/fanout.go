@@ -26,7 +26,9 @@
 // each kind of request (pace.go). If all are slow, none is.
 //
 // A read asks a slow primary last. A few reads per second are repeated on it in the background, which shows when
-// it has recovered. A write is still sent to it. In a strong policy, however, a phase that has enough responses waits
+// it has recovered. A read also asks a primary last whose disk has just been too slow for a write in a strong policy.
+//
+// A write is still sent to a slow device. In a strong policy, however, a phase that has enough responses waits
 // for it only as long again as the others have taken (slow.go), and an upload gives it up once its queue is
 // full. In other policies it gets the whole PostQuorumTimeout, because the client's next read may ask that replica alone.
 //

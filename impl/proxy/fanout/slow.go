@@ -31,9 +31,19 @@ type paces struct {
 	log *slog.Logger // may be nil
 	mu  struct {
 		sync.Mutex
-		devices   map[deviceKey]*devicePace
-		slowDisks map[disk]host.Stopwatch // since each was last found slow
+		devices     map[deviceKey]*devicePace
+		slowDisks   findings // slow for any kind of request
+		slowWriters findings // slow for writes
 	}
+}
+
+// findings holds the time since each disk was last found slow.
+type findings map[disk]host.Stopwatch
+
+// has reports whether a disk has been found slow within slowDiskLifetime.
+func (f findings) has(d disk) bool {
+	since, found := f[d]
+	return found && since.Elapsed() < slowDiskLifetime
 }
 
 // disk identifies what the devices of several rings may share.
@@ -55,7 +65,7 @@ type devicePace struct {
 
 func newPaces(log *slog.Logger) *paces {
 	p := &paces{log: log}
-	p.mu.devices, p.mu.slowDisks = map[deviceKey]*devicePace{}, map[disk]host.Stopwatch{}
+	p.mu.devices, p.mu.slowDisks, p.mu.slowWriters = map[deviceKey]*devicePace{}, findings{}, findings{}
 	return p
 }
 
@@ -104,6 +114,9 @@ func (p *paces) isSlow(device *ring.Device, kind requestKind, peers []*ring.Devi
 	}
 	if usual := slices.Max(others); usual > 0 { // otherwise the peers may be just as slow
 		p.mu.slowDisks[keyOf(device).disk] = host.StartStopwatch()
+		if kind == writeRequest {
+			p.mu.slowWriters[keyOf(device).disk] = host.StartStopwatch()
+		}
 		p.logLocked(d, device, own, usual)
 	}
 	return true
@@ -128,8 +141,15 @@ func (p *paces) logLocked(d *devicePace, device *ring.Device, own, usual time.Du
 func (p *paces) isSlowDisk(d disk) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	since, found := p.mu.slowDisks[d]
-	return found && since.Elapsed() < slowDiskLifetime
+	return p.mu.slowDisks.has(d)
+}
+
+// writesSlowly reports whether the disk of a device is busy with slow writes, for any of its servers. A read there is
+// fast while the disk is idle, but slow while it waits for a write's lock. Its own times are thus too erratic to show that.
+func (p *paces) writesSlowly(device *ring.Device) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.slowWriters.has(keyOf(device).disk)
 }
 
 // takeTrial reports whether a read is to be repeated on a device that isSlow has found slow.
@@ -169,6 +189,8 @@ func (n *Nodes) putSlowLastLocked() {
 		if methods := n.slowReads(node); len(methods) > 0 {
 			slow = append(slow, node)
 			n.planTrialsLocked(node, methods)
+		} else if n.f.paces.writesSlowly(node.Device) { // further writes will show when it has recovered
+			slow = append(slow, node)
 		}
 	}
 	if len(slow) > 0 {
@@ -259,12 +281,13 @@ func (n *Nodes) isNear(device *ring.Device) bool {
 // lags reports whether a device is slow for any kind of request.
 func (n *Nodes) lags(device *ring.Device) bool {
 	peers := n.peersOf(device)
-	for kind := range requestKinds {
+	lags := false
+	for kind := range requestKinds { // all of them, because isSlow notes what it finds
 		if n.f.paces.isSlow(device, kind, peers) {
-			return true
+			lags = true
 		}
 	}
-	return false
+	return lags
 }
 
 // always is phase.sparesSlow for a phase whose results are sufficient only with a quorum of voters.

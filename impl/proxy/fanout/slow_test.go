@@ -83,6 +83,24 @@ func TestReadsAvoidTheOnlyReplicaOfTheirRegionIfItIsSlow(t *testing.T) {
 	})
 }
 
+// A read may have to wait for the lock of a write.
+func TestReadsAvoidADiskWhileItsWritesAreSlow(t *testing.T) {
+	run(t, func(t *testing.T, w *cluster) {
+		w.respondAfter(fastResponse, fastResponse, fastResponse)
+		require.True(t, w.readInOrder())
+
+		w.respondAfter(slowResponse)
+		repeatFor(3*time.Second, 0, func() {
+			nodes := w.f.NodesFor(w.ring, 0, NodeOptions{Strong: true})
+			w.f.Each(t.Context(), EachRequest{Method: http.MethodDelete, Entity: "/a/c/o", Headers: headersFor(3), Nodes: nodes})
+		})
+		require.False(t, w.readInOrder())
+
+		synctest.Sleep(slowDiskLifetime)
+		require.True(t, w.readInOrder())
+	})
+}
+
 func TestReadsStayIfAllDevicesAreSlow(t *testing.T) {
 	run(t, func(t *testing.T, w *cluster) {
 		w.respondAfter(slowResponse, slowResponse, slowResponse)
