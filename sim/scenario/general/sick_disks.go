@@ -29,6 +29,9 @@ type diskCase struct {
 	victim int
 }
 
+// slownessMemory is how long a proxy remembers the response times of a device that it no longer uses.
+const slownessMemory = time.Minute
+
 func (r *run) runDiskCase(ctx context.Context, n int, name string) error {
 	r.mode = budget
 	r.count(engine.Workload{Cases: 1, FaultCases: 1})
@@ -46,6 +49,9 @@ func (r *run) runDiskCase(ctx context.Context, n int, name string) error {
 		c.send(ctx, setting(reference.VersioningSetting, reference.Settings{Versioning: reference.Enabled}))
 	}
 	c.send(ctx, c.upload(c.generator.keys[0]))
+	if slow { // while a proxy avoids the slow disk of an earlier case, it reads from a node that it does not usually choose
+		time.Sleep(slownessMemory)
+	}
 	c.victim = c.findSource(ctx, c.rng)
 
 	var err error
@@ -88,14 +94,19 @@ func (c *diskCase) slowDown(ctx context.Context) error {
 	args := pick(c.rng, // a request takes several operations
 		map[string]string{"op": "read", "delay": "150ms"}, map[string]string{"op": "read", "delay": "300ms"},
 		map[string]string{"op": "fsync", "delay": "300ms"}, map[string]string{"op": "any", "delay": "50ms"})
+	// A proxy needs three slow responses from each server for each kind of request. It sends those of a read to
+	// other nodes as often as not, and those of a write to all.
 	keys := c.generator.keys
+	checks := []speedCheck{{op: reference.Op{Kind: reference.Get, Key: keys[0]}, requests: 20, tolerated: 12}}
+	// A write waits for the only replica of a region, and one with erasure coding for a slow container replica.
+	if c.generator.cfg.Strong && !c.generator.cfg.Coded && !c.run.twoRegions {
+		write := speedCheck{op: c.upload(keys[1]), requests: 11, tolerated: 8}
+		write.healthy = c.medianTime(ctx, write.op)
+		checks = append(checks, write)
+	}
 	ran, err := c.during(ctx, "disk-slow", args, func() {
-		// A proxy needs three slow responses from each server for each kind of request. It sends those of a read to
-		// other nodes as often as not, and those of a write to all.
-		c.expectSpeed(ctx, reference.Op{Kind: reference.Get, Key: keys[0]}, 20, 12)
-		// A write waits for the only replica of a region, and one with erasure coding for a slow container replica.
-		if c.generator.cfg.Strong && !c.generator.cfg.Coded && !c.run.twoRegions {
-			c.expectSpeed(ctx, c.upload(keys[1]), 11, 8)
+		for _, check := range checks {
+			c.expectSpeed(ctx, check)
 		}
 	})
 	if ran && !c.generator.cfg.Coded { // some fragments are read only now and then
@@ -104,28 +115,58 @@ func (c *diskCase) slowDown(ctx context.Context) error {
 	return err
 }
 
-// slowRequest is more than a request takes on healthy disks, and less than on the slow one.
-const slowRequest = 150 * time.Millisecond
+// speedCheck is a request that must soon stop waiting for the slow disk.
+type speedCheck struct {
+	op        reference.Op
+	requests  int           // how often it is sent
+	tolerated int           // how many of those may wait
+	healthy   time.Duration // how long a write takes on healthy disks; 0 for a read
+}
 
-// expectSpeed sends a request n times through one proxy, of which at most tolerated may have waited for the disk.
-func (c *diskCase) expectSpeed(ctx context.Context, op reference.Op, n, tolerated int) {
-	var times []time.Duration
+// limit returns the time from which a request counts as having waited for the slow disk. Each phase of a write may wait
+// for that disk as long again as the majority has taken, so a write may take twice its usual time.
+func (s speedCheck) limit() time.Duration {
+	const leastDelay = 150 * time.Millisecond // that the disk adds to a request
+	return max(leastDelay, 2*s.healthy)
+}
+
+// expectSpeed reports a violation if too many of the check's requests have waited for the disk.
+func (c *diskCase) expectSpeed(ctx context.Context, check speedCheck) {
+	times := c.timeRequests(ctx, check.op, check.requests)
 	waited := 0
+	for _, took := range times {
+		if took >= check.limit() {
+			waited++
+		}
+	}
+	if c.run.report.Checks++; waited > check.tolerated {
+		c.violate("disks/awaited", "%d of %d requests %v have waited for the slow disk of %s, and taken %v or more: %v",
+			waited, check.requests, check.op, c.node().Name, check.limit(), times)
+	}
+}
+
+// medianTime returns how long a request usually takes, or 0 if shrinking has removed the requests.
+func (c *diskCase) medianTime(ctx context.Context, op reference.Op) time.Duration {
+	times := c.timeRequests(ctx, op, 3)
+	if len(times) == 0 {
+		return 0
+	}
+	slices.Sort(times)
+	return times[len(times)/2]
+}
+
+// timeRequests sends a request n times through one proxy, and returns how long each has taken.
+func (c *diskCase) timeRequests(ctx context.Context, op reference.Op, n int) []time.Duration {
+	var times []time.Duration
 	for range n {
 		rd := c.generator.plain(op)
 		rd[0].proxy = 0
 		for _, e := range c.play(ctx, c.enabled(rd)) {
-			took := e.records[0].End.Sub(e.records[0].Start)
-			times = append(times, took.Round(time.Millisecond))
-			if took >= slowRequest {
-				waited++
-			}
+			times = append(times, e.records[0].End.Sub(e.records[0].Start).Round(time.Millisecond))
 		}
 	}
 	c.note("the requests have taken %v", times)
-	if c.run.report.Checks++; waited > tolerated {
-		c.violate("disks/awaited", "%d of %d requests %v have waited for the slow disk of %s: %v", waited, n, op, c.node().Name, times)
-	}
+	return times
 }
 
 // expectReadFromVictim reads the first key until a read goes to the disk that has recovered.
