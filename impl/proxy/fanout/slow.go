@@ -40,6 +40,13 @@ type paces struct {
 // findings holds the time since each disk was last found slow.
 type findings map[disk]host.Stopwatch
 
+// add records a finding of some age, unless the disk has a newer one.
+func (f findings) add(d disk, since host.Stopwatch) {
+	if old, found := f[d]; !found || since.Elapsed() < old.Elapsed() {
+		f[d] = since
+	}
+}
+
 // has reports whether a disk has been found slow within slowDiskLifetime.
 func (f findings) has(d disk) bool {
 	since, found := f[d]
@@ -113,9 +120,9 @@ func (p *paces) isSlow(device *ring.Device, kind requestKind, peers []*ring.Devi
 		return false
 	}
 	if usual := slices.Max(others); usual > 0 { // otherwise the peers may be just as slow
-		p.mu.slowDisks[keyOf(device).disk] = host.StartStopwatch()
-		if kind == writeRequest {
-			p.mu.slowWriters[keyOf(device).disk] = host.StartStopwatch()
+		p.mu.slowDisks.add(keyOf(device).disk, host.StartStopwatch())
+		if kind == writeRequest { // this is as old as the last write, because a disk without writes is not busy
+			p.mu.slowWriters.add(keyOf(device).disk, d.kinds[kind].opened)
 		}
 		p.logLocked(d, device, own, usual)
 	}

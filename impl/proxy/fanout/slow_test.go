@@ -96,7 +96,8 @@ func TestReadsAvoidADiskWhileItsWritesAreSlow(t *testing.T) {
 		})
 		require.False(t, w.readInOrder())
 
-		synctest.Sleep(slowDiskLifetime)
+		synctest.Sleep(slowDiskLifetime + slowResponse)
+		require.True(t, w.inOrder().lags(w.ring.Primaries(0)[0]), "no write has shown that it has recovered")
 		require.True(t, w.readInOrder())
 	})
 }
