@@ -69,14 +69,17 @@ type Webhook struct {
 	fault  Fault
 	// hangsIn is the bucket on whose next event the webhook hangs, or "".
 	hangsIn string
-	sender  string // the IP address from which the last event has come
+	// cutsOffIn is the bucket on whose next event the webhook calls cutOff, or "".
+	cutsOffIn string
+	cutOff    func(senderIP string)
 }
 
-// Sender returns the IP address from which the last event has come, or "".
-func (h *Webhook) Sender() string {
+// CutOffOnce makes the webhook fail on the next event of a bucket, close its idle connections, and call cutOff with the address
+// from which the event has come. That proxy has the target's lease, and must now connect again. An empty bucket cancels this.
+func (h *Webhook) CutOffOnce(bucket string, cutOff func(senderIP string)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.sender
+	h.cutsOffIn, h.cutOff = bucket, cutOff
 }
 
 // HangOnce makes the webhook hang on the next event of a bucket, whatever it does with others.
@@ -123,7 +126,6 @@ func (h *Webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	e, err := parse(body)
 	h.mu.Lock()
-	h.sender, _, _ = net.SplitHostPort(r.RemoteAddr) // the server has set it
 	fault := h.fault
 	if (fault == Rejects || fault == LosesResponses) && h.Rand.IntN(3) == 0 {
 		fault = ""
@@ -131,7 +133,16 @@ func (h *Webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err == nil && e.Bucket == h.hangsIn {
 		fault, h.hangsIn = Hangs, ""
 	}
+	cutsOff, cutOff := err == nil && e.Bucket == h.cutsOffIn, h.cutOff
+	if cutsOff {
+		fault, h.cutsOffIn = Unavailable, ""
+	}
 	h.mu.Unlock()
+	if cutsOff {
+		sender, _, _ := net.SplitHostPort(r.RemoteAddr) // the server has set it
+		cutOff(sender)
+		closeConnections(w, r)
+	}
 	e.Target, e.At, e.Taken = h.Name, h.Now(), fault == "" || fault == LosesResponses
 	switch h.Receive(e, err); fault {
 	case Unavailable, Refuses:
@@ -143,6 +154,14 @@ func (h *Webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case LosesResponses:
 		panic(http.ErrAbortHandler)
 	}
+}
+
+// closeConnections closes the server's idle connections, and that of a request once it has been responded to.
+func closeConnections(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Connection", "close")
+	server := r.Context().Value(http.ServerContextKey).(*http.Server)
+	server.SetKeepAlivesEnabled(false)
+	server.SetKeepAlivesEnabled(true)
 }
 
 // hang closes the connection without a response, once the proxy has given up. One that has lost power never does.

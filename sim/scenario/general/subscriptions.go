@@ -65,7 +65,11 @@ func (s *subscription) disturbReliable() {
 			r.world.Mark("events: a target hangs on one event")
 		}
 	default:
-		s.isCutOff = r.cutOffProxy(s.rng, hook.Addr, hook.Sender(), fmt.Sprintf("the target %s in %s", reliable, b.Name))
+		what := fmt.Sprintf("the target %s in %s", reliable, b.Name)
+		if s.isCutOff = r.mayCutOffProxy(what); s.isCutOff {
+			kind := drawCutOff(s.rng)
+			hook.CutOffOnce(b.Name, func(sender string) { r.cutOffProxy(kind, sender, hook.Addr, what) })
+		}
 	}
 }
 

@@ -159,28 +159,28 @@ func (r *run) proxyIPs() (ips []string) {
 	return ips
 }
 
-// cutOffProxy keeps one of several proxies from connecting to an address, until reconnectProxy. It reports whether it has.
-// Only the proxy with the target's lease notices, so it prefers the one with the IP address sender, which may be empty.
-func (r *run) cutOffProxy(rng *rand.Rand, addr, sender, what string) bool {
-	ips := r.proxyIPs()
-	if len(ips) < 2 {
-		return false
-	}
-	if slices.Contains(ips, sender) {
-		ips = []string{sender}
-	}
-	to := netip.MustParseAddrPort(addr)
-	rule := simnet.Rule{Kind: pick(rng, simnet.Refuse, simnet.Blackhole), From: pick(rng, ips...), To: to.Addr().String(), Port: int(to.Port())}
-	if !r.world.Part("one proxy cannot reach " + what) {
-		return false
-	}
-	r.note("%s cannot reach %s (%s)", rule.From, what, rule.Kind)
-	r.cluster.Network().SetRule(cutOffRule, rule)
-	r.world.Mark("one proxy cannot reach a target")
-	return true
+// mayCutOffProxy reports whether there are several proxies, and shrinking has not removed the fault that one cannot reach what.
+func (r *run) mayCutOffProxy(what string) bool {
+	return len(r.proxyIPs()) >= 2 && r.world.Part("one proxy cannot reach "+what)
 }
 
-func (r *run) reconnectProxy() { r.cluster.Network().ClearRule(cutOffRule) }
+func drawCutOff(rng *rand.Rand) simnet.Kind { return pick(rng, simnet.Refuse, simnet.Blackhole) }
+
+// cutOffProxy keeps the proxy with an IP address from connecting to addr, until reconnectProxy.
+func (r *run) cutOffProxy(kind simnet.Kind, ip, addr, what string) {
+	to := netip.MustParseAddrPort(addr)
+	r.note("%s cannot reach %s (%s)", ip, what, kind)
+	r.cluster.Network().SetRule(cutOffRule, simnet.Rule{Kind: kind, From: ip, To: to.Addr().String(), Port: int(to.Port())})
+	r.world.Mark("one proxy cannot reach a target")
+}
+
+// reconnectProxy ends the fault of cutOffProxy, also if it is still waiting for an event.
+func (r *run) reconnectProxy() {
+	r.cluster.Network().ClearRule(cutOffRule)
+	for _, hook := range r.targets.hooks {
+		hook.CutOffOnce("", nil)
+	}
+}
 
 // reconnectLastProxy ends the fault of cutOffProxy if the operator has left no other proxy.
 func (r *run) reconnectLastProxy() {

@@ -62,7 +62,9 @@ func (r *run) changeBothSites(ctx context.Context, t *replication.TwoWay, rng *r
 	case rng.IntN(2) == 0:
 		fault = pick(rng, replication.Faults()...)
 	default:
-		r.cutOffProxy(rng, r.site.Addr, "", fmt.Sprint("the second site in round ", n))
+		if what := fmt.Sprint("the second site in round ", n); r.mayCutOffProxy(what) {
+			r.cutOffProxy(drawCutOff(rng), pick(rng, r.proxyIPs()...), r.site.Addr, what)
+		}
 	}
 	r.setSiteFault(ctx, fault)
 	r.site.SetReturnLink(!isPartitioned)
