@@ -65,8 +65,8 @@ func TestRecoverContinuesWhereItWasInterrupted(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		ring := wholeDir + "/object.ring.gz"
 		require.NoError(t, b.fs.Rename(ring, "/hidden"))
-		stop := b.stop
-		b.stop = func() { stop(); _ = b.fs.Remove(ring) } // the adoption fails
+		stop := *b.stopAgent.Load()
+		b.stopAgent.Store(new(func() { stop(); _ = b.fs.Remove(ring) })) // the adoption fails
 		require.Contains(t, b.recoverFor(time.Minute, "s2 s3"), "object.ring.gz")
 		require.False(t, etc.IsMember(b.fs))
 		require.NoError(t, b.fs.Rename("/hidden", ring))

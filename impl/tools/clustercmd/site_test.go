@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,7 +42,8 @@ type box struct {
 	*site
 	name, ip string
 	fs       host.FS
-	stop     func()
+	// stopAgent ends the latest agent. A command may use it while the test starts the next one.
+	stopAgent atomic.Pointer[func()]
 	// foreignData is the result of CheckOwner.
 	foreignData error
 }
@@ -69,7 +71,7 @@ func inSite(t *testing.T, test func(*testing.T, *site)) {
 
 func (s *site) add() *box {
 	n := len(s.all) + 1
-	b := &box{site: s, name: fmt.Sprint("s", n), ip: fmt.Sprint("127.13.0.", n), fs: memory.New(1<<30, real.Clock{}), stop: func() {}}
+	b := &box{site: s, name: fmt.Sprint("s", n), ip: fmt.Sprint("127.13.0.", n), fs: memory.New(1<<30, real.Clock{})}
 	require.NoError(s.t, b.fs.MkdirAll("/srv/node/a", 0o755))
 	s.all = append(s.all, b)
 	return b
@@ -122,8 +124,15 @@ func (b *box) start() {
 			b.t.Errorf("the agent of %s has ended: %v", b.name, err)
 		}
 	}()
-	b.stop = func() { cancel(); <-done }
+	b.stopAgent.Store(new(func() { cancel(); <-done }))
 	time.Sleep(time.Second)
+}
+
+// stop ends the agent, if one has been started.
+func (b *box) stop() {
+	if stop := b.stopAgent.Load(); stop != nil {
+		(*stop)()
+	}
 }
 
 func (b *box) try(line string) (output string, ok bool) {
