@@ -26,7 +26,7 @@ func exposureBugs() []Mutant {
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "exposure-link-copied"},
 			Edits: []Edit{
 				{"impl/middleware/copy/metadata.go", `case sysmetaPrefix + "Allow-Reserved-Names", `, "case "},
-				{"impl/middleware/symlink/get.go", " && mayLeadTo(req.Path, swift.Unquote(w.location))", " && w.location != \"\""},
+				{"impl/middleware/symlink/get.go", " && mayLeadTo(req.Path, swift.Unquote(link.path(req)))", ""},
 			},
 		},
 		one("s3-private-acl-ignored", "exposure-private-object", "an object uploaded as private to a public bucket is public",

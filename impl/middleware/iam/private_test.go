@@ -94,6 +94,40 @@ func TestBucketACLOpensNoPrivateObject(t *testing.T) {
 	})
 }
 
+func TestRightToNullVersionRevealsNoOtherVersion(t *testing.T) {
+	owner := start(t, oneNode())
+	anyone := owner.with("", "")
+	owner.want(200, "PUT /data/o", "null", "X-Amz-Tagging", "public=yes")
+	owner.want(200, "PUT /data?versioning", enableVersioning)
+	owner.want(200, "PUT /data/o", "secret", "X-Amz-Tagging", "public=no")
+
+	for _, condition := range []string{`{"s3:VersionId":"null"}`, `{"s3:ExistingObjectTag/public":"yes"}`} {
+		owner.want(204, "PUT /data?policy", document(`{"Effect":"Allow","Principal":"*","Action":"s3:GetObjectVersion",
+			"Resource":"arn:aws:s3:::data/*","Condition":{"StringEquals":`+condition+`}}`))
+		assert.Equal(t, "null", anyone.want(200, "GET /data/o?versionId=null", "").body)
+		for _, query := range []string{"version-id=null", "version-id=null&symlink=get"} { // Swift's null version is never archived
+			anyone.want(404, "GET /v1/AUTH_test/data/o?"+query, "")
+			anyone.want(404, "GET /v1/AUTH_test/data/o?"+query, "", "If-None-Match", "*")
+		}
+	}
+}
+
+func TestStaticLinkConfirmsNoETagOfPrivateVersion(t *testing.T) {
+	owner := start(t, oneNode())
+	swift := owner.byName().swift()
+	swift.want(204, "POST /data", "", "X-Container-Read", "test:tester3", "X-Container-Write", "test:tester3")
+	owner.want(200, "PUT /data?versioning", enableVersioning)
+	etag := owner.want(200, "PUT /data/o", "secret", "X-Amz-Acl", "private").header.Get("Etag")
+
+	link := func(c client, status int, etag string) {
+		c.want(status, "PUT /data/link", "", "X-Symlink-Target", "data/o", "X-Symlink-Target-Etag", etag)
+	}
+	link(owner.guest().swift(), 403, etag)
+	link(owner.guest().swift(), 403, "wrong")
+	link(swift, 201, etag)
+	link(swift, 409, "wrong")
+}
+
 func TestWriteACLHidesNoObjectThatItCannotOverwrite(t *testing.T) {
 	variants(t, func(t *testing.T, owner client) {
 		owner.byName().swift().want(204, "POST /data", "", "X-Container-Read", ".r:*", "X-Container-Write", "test:tester3")

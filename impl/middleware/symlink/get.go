@@ -55,8 +55,9 @@ func (w *walk) follow(ctx context.Context, req *web.Request, etag string, follow
 			return w.finish(resp, etag)
 		}
 		resp.Discard()
+		link.reserved = link.reserved && mayLeadTo(req.Path, swift.Unquote(link.path(req)))
 		if found := linkEtag(link, resp.Header); etag != "" && etag != found {
-			return w.conflict("X-Symlink-Target-Etag headers do not match")
+			return w.refuseOtherEtag(ctx, req, link)
 		}
 		if w.hops >= w.loopMax {
 			return web.Plain(http.StatusConflict,
@@ -67,12 +68,26 @@ func (w *walk) follow(ctx context.Context, req *web.Request, etag string, follow
 		}
 		assert.That(w.hops <= w.loopMax, "no request follows more than symloop_max links")
 		w.location, w.followed = link.path(req), true
-		link.reserved = link.reserved && mayLeadTo(req.Path, swift.Unquote(w.location))
 		if !link.reserved { // a version has a mark of its own
 			req.InheritLink(resp.Header)
 		}
 		req, etag, followDynamic = w.request(link), link.etag, true
 	}
+}
+
+// refuseOtherEtag returns the response to req if it has found a link that lacks the required ETag. The link to a version
+// has that version's ETag. A client who may not read the version gets the same response as if the ETag had matched.
+func (w *walk) refuseOtherEtag(ctx context.Context, req *web.Request, link link) *web.Response {
+	if link.reserved {
+		next := *w
+		next.location = link.path(req)
+		version := w.next.Serve(ctx, next.request(link))
+		if version.Status == http.StatusForbidden || version.Status >= http.StatusInternalServerError {
+			return next.finish(version, "")
+		}
+		version.Abandon()
+	}
+	return w.conflict("X-Symlink-Target-Etag headers do not match")
 }
 
 // mayLeadTo reports whether a link's Allow-Reserved-Names flag is valid for its target, which

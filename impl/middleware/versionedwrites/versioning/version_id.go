@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -100,14 +99,15 @@ func isMarker(h http.Header) bool { return isMarkerType(h.Get("Content-Type")) }
 
 func isMarkerType(contentType string) bool { return contentType == archive.DeleteMarker }
 
-// readNull serves GET and HEAD of an object that was written while versioning was off.
+// readNull serves GET and HEAD of an object that was written while versioning was off. If the current object is
+// a version, the response is 404: the request has been authorized only for the null version.
 func (o *objectRequest) readNull(ctx context.Context) *web.Response {
 	req := *o.req
 	resp := o.next.Serve(ctx, &req)
-	found := resp.OK() || slices.Contains([]int{http.StatusNotModified, http.StatusPreconditionFailed, http.StatusRequestedRangeNotSatisfiable}, resp.Status)
-	isLink := o.s3() && resp.Header.Get(versionsSymlinkHeader) == "true" // the request has symlink=get
-	if found && (isLink || strings.Contains(swift.Unquote(resp.Header.Get("Content-Location")), hiddenPrefix)) {
-		resp.Abandon() // the current object is a version
+	isLink := resp.Header.Get(versionsSymlinkHeader) == "true" // the request has symlink=get
+	hasFollowedLink := strings.Contains(swift.Unquote(resp.Header.Get("Content-Location")), hiddenPrefix)
+	if isLink || hasFollowedLink {
+		resp.Abandon()
 		return web.NewResponse(http.StatusNotFound)
 	}
 	if resp.OK() {
