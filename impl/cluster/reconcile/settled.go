@@ -28,10 +28,21 @@ func Cutoff(changed, now time.Time) health.UnixTime {
 // Settled returns a Wait unless every replica has been where the ring says since a time, and every primary votes.
 func Settled(r health.Ring, voting health.Voting, since health.UnixTime) error {
 	if report := health.Evaluate(r, health.Cutoffs{Compared: since}); !report.Healthy {
-		p := report.Problems[0]
-		return waitf("the %s ring is not healthy: %s: %s", r.Name, strings.TrimSuffix(p.Node+"/"+p.Device, "/"), p.Reason)
+		return waitf("the %s ring is not healthy: %s", r.Name, summarize(report.Problems))
 	}
 	return firstFailure(r.VoterFindings(voting))
+}
+
+// summarize describes the first problem, and says so if other devices have problems too. One sick disk also
+// causes problems on the disks to which it replicates, so the first device need not be the one to replace.
+func summarize(problems []health.Problem) string {
+	deviceOf := func(p health.Problem) string { return strings.TrimSuffix(p.Node+"/"+p.Device, "/") }
+	first := problems[0]
+	text := deviceOf(first) + ": " + first.Reason
+	if slices.ContainsFunc(problems, func(p health.Problem) bool { return deviceOf(p) != deviceOf(first) }) {
+		text += `; other devices have problems too, and "apus health" lists them`
+	}
+	return text
 }
 
 func firstFailure(findings []health.Finding) error {
