@@ -29,7 +29,11 @@ func (o *Operator) returnDuringRepair(ctx context.Context, rng *rand.Rand) {
 		rings := o.history.latest().RingsVersion
 		bringBack := pick(rng, o.turnOff, o.cutOff, o.freezeDisk)(rng, m)
 		o.awaitRepair(ctx, m)
-		o.awaitMoment(rng, rings)
+		if rng.IntN(2) == 0 {
+			o.awaitTakeover(m)
+		} else {
+			o.awaitMoment(rng, rings)
+		}
 		bringBack()
 		o.note("%s works again", m.name)
 		o.sleep(retryTime + between(rng, 0, pick(rng, time.Second, time.Second, 10*time.Second, time.Minute)))
@@ -58,6 +62,14 @@ func (o *Operator) awaitMoment(rng *rand.Rand, rings uint64) {
 		rings = o.history.latest().RingsVersion
 	}
 	o.sleep(between(rng, 0, pick(rng, time.Second, 10*time.Second, time.Minute)))
+}
+
+// awaitTakeover waits until the other voters have begun to take over from a device of m. That moment is too short
+// for awaitMoment to hit it. It may not come, for example if no machine can take m's place.
+func (o *Operator) awaitTakeover(m *machine) {
+	if o.await(2*time.Minute, func() bool { return o.owesHandover(m) }) {
+		o.world.Mark("managed: a machine returns as the takeover of its votes begins")
+	}
 }
 
 func (o *Operator) turnOff(_ *rand.Rand, m *machine) (bringBack func()) {
