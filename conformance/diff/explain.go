@@ -127,6 +127,18 @@ func KnownDifferences() []KnownDifference {
 			func(r *Request, d Difference, a, b *Response) bool {
 				return d.Field == "status" && r.Method == "DELETE" && strings.Contains(r.Target, "version-id=null") && (a.Status == 404 || a.Status == 400) && b.Status == 412
 			}},
+		{"null-version-links", "a read with version-id=null gets 404 exactly if the current object is a version; Python Swift decides by " +
+			"where the last symlink has led, and does not decide at all with symlink=get",
+			func(r *Request, d Difference, a, b *Response) bool {
+				reads := r.Method == "GET" || r.Method == "HEAD" || r.Method == "COPY"
+				if !reads || d.Field != "status" || !strings.Contains(r.Target, "version-id=null") {
+					return false
+				}
+				if a.Status == 404 {
+					return strings.Contains(r.Target, "symlink=get") || b.Get("Content-Location") != ""
+				}
+				return b.Status == 404 && strings.Contains(a.Get("Content-Location"), "%00versions%00")
+			}},
 		{"preflight-case", "Python Swift sends the header names of preflight responses in lower case",
 			func(r *Request, d Difference, _, _ *Response) bool {
 				return strings.HasPrefix(d.Field, "case ") && r.Method == "OPTIONS" && d.B == strings.ToLower(d.A) && (d.B == "vary" || strings.HasPrefix(d.B, "access-control-"))

@@ -21,6 +21,9 @@ const (
 // BackendWritten, in the response to a PUT or DELETE of an object that has been stored, is the timestamp that the key has got.
 const BackendWritten = "X-Backend-Written"
 
+// BackendVersionLink marks the response to a read that has found the link to a version under its key, and has followed it.
+const BackendVersionLink = "X-Backend-Version-Link"
+
 // BackendEvent names the event notification of a write whose method does not show it; see package events.
 const BackendEvent = "X-Backend-Event"
 

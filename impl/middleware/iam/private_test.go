@@ -112,6 +112,18 @@ func TestRightToNullVersionRevealsNoOtherVersion(t *testing.T) {
 	}
 }
 
+func TestNullVersionIsJudgedByTheFirstLink(t *testing.T) {
+	owner := start(t, oneNode())
+	swift := owner.byName().swift()
+	swift.want(201, "PUT /data/null", "", "X-Symlink-Target", "data/target")
+	owner.want(200, "PUT /data?versioning", enableVersioning)
+	swift.want(201, "PUT /data/target", "versioned")
+	swift.want(201, "PUT /data/version", "", "X-Symlink-Target", "other/in/a")
+
+	assert.Equal(t, "versioned", swift.want(200, "GET /data/null?version-id=null", "").body)
+	assert.Empty(t, swift.want(404, "GET /data/version?version-id=null", "").header.Get("Content-Location"))
+}
+
 func TestStaticLinkConfirmsNoETagOfPrivateVersion(t *testing.T) {
 	owner := start(t, oneNode())
 	swift := owner.byName().swift()

@@ -31,7 +31,11 @@ func (f *filter) getLink(ctx context.Context, req *web.Request) *web.Response {
 func (f *filter) get(ctx context.Context, client *web.Request) *web.Response {
 	req := client.IgnoringRangeFor(storedTarget) // a link is empty, so the response would be a 416
 	w := walk{filter: f, origin: req}
-	return w.follow(ctx, req, "", true)
+	resp := w.follow(ctx, req, "", true)
+	if w.beganAtVersionLink {
+		resp.Header.Set(swift.BackendVersionLink, "true")
+	}
+	return resp
 }
 
 // walk follows links for one request.
@@ -41,6 +45,8 @@ type walk struct {
 	hops     int
 	location string // encoded path of the latest target; empty before the first hop
 	followed bool   // location came from a link, not from the client
+	// beganAtVersionLink is set if the object that the client has named is the link to a version.
+	beganAtVersionLink bool
 }
 
 // follow sends req and follows links until it reaches another object. etag is the ETag
@@ -56,6 +62,9 @@ func (w *walk) follow(ctx context.Context, req *web.Request, etag string, follow
 		}
 		resp.Discard()
 		link.reserved = link.reserved && mayLeadTo(req.Path, swift.Unquote(link.path(req)))
+		if link.reserved && !w.followed {
+			w.beganAtVersionLink = true
+		}
 		if found := linkEtag(link, resp.Header); etag != "" && etag != found {
 			return w.refuseOtherEtag(ctx, req, link)
 		}
@@ -82,7 +91,9 @@ func (w *walk) refuseOtherEtag(ctx context.Context, req *web.Request, link link)
 		next := *w
 		next.location = link.path(req)
 		version := w.next.Serve(ctx, next.request(link))
-		if version.Status == http.StatusForbidden || version.Status >= http.StatusInternalServerError {
+		isRefused := version.Status == http.StatusForbidden
+		isUnknown := version.Status == http.StatusNotFound || version.Status >= http.StatusInternalServerError
+		if isRefused || isUnknown {
 			return next.finish(version, "")
 		}
 		version.Abandon()

@@ -105,9 +105,9 @@ func (o *objectRequest) readNull(ctx context.Context) *web.Response {
 	req := *o.req
 	resp := o.next.Serve(ctx, &req)
 	isLink := resp.Header.Get(versionsSymlinkHeader) == "true" // the request has symlink=get
-	hasFollowedLink := strings.Contains(swift.Unquote(resp.Header.Get("Content-Location")), hiddenPrefix)
+	hasFollowedLink := resp.Header.Get(swift.BackendVersionLink) != ""
 	if isLink || hasFollowedLink {
-		resp.Abandon()
+		resp.Abandon() // the current object is a version
 		return web.NewResponse(http.StatusNotFound)
 	}
 	if resp.OK() {
