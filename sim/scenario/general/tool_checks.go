@@ -15,6 +15,7 @@ import (
 type bucketHistory struct {
 	ledger   ref.Ledger
 	written  []string      // the keys of all writes, whatever their responses
+	failed   []string      // the keys of the writes that may or may not have taken effect
 	listings []*ref.Record // of versions, in this round
 	// broken holds the versioned keys of an eventual policy of which a write may have failed on some replicas. Any of their versions
 	// may be or become current; see docs/known-issues.md.
@@ -45,6 +46,9 @@ func (c *toolCase) enter(rec *ref.Record, pruned bool) {
 	}
 	c.removed = c.removed || rec.Kind == ref.DeleteBucket && rec.Result.OK()
 	failed := rec.Result.Indefinite() && rec.Effect != ref.Discarded
+	if failed {
+		c.failed = append(c.failed, rec.Key)
+	}
 	if partial := failed && !c.policy.Strong || c.mayBeStale(); partial && c.versioned.Load() {
 		c.broken = append(c.broken, rec.Key)
 	}
@@ -128,10 +132,19 @@ func (c *toolCase) readAll(ctx context.Context) {
 	}
 	for _, e := range versions.Result.Listing.Entries {
 		if !e.Marker && reader.rng.IntN(3) == 0 {
-			c.verify("tools/resurrected", c.ledger.CheckOrigin(reader.expect(ctx, ref.Op{Kind: ref.Get, Key: e.Key, VersionID: e.ID})))
+			c.verify("tools/resurrected", c.ledger.CheckOrigin(reader.readListedVersion(ctx, e.Key, e.ID)))
 		}
 	}
 	c.checkListings()
+}
+
+// readListedVersion reads a version that a listing has shown. It must exist, unless it may be that of an undecided write.
+func (c *client) readListedVersion(ctx context.Context, key, id string) *ref.Record {
+	get := ref.Op{Kind: ref.Get, Key: key, VersionID: id}
+	if c.undecided() && slices.Contains(c.failed, key) {
+		return c.expect(ctx, get, http.StatusNotFound)
+	}
+	return c.expect(ctx, get)
 }
 
 // checkKey compares a GET of a key at rest with its history and with the two listings.
