@@ -130,6 +130,21 @@ func TestBucketDeletionAtEachStepOfUpload(t *testing.T) {
 	})
 }
 
+func TestBucketIsRecreatedAtEachStepOfEnablingVersioning(t *testing.T) {
+	t.Parallel()
+	atEachStep(t, func(a *aio, other versioningProxy, bucket string, step int) bool {
+		enabled := a.versioningProxy(t, func() bool {
+			if step--; step == 0 {
+				assert.Equal(t, 204, other("DELETE", bucket, ""), bucket)
+				assert.Equal(t, 201, other("PUT", bucket, ""), bucket)
+			}
+			return true
+		})("POST", bucket, "", "X-Versions-Enabled", "true")
+		assert.Equal(t, 201, other("PUT", bucket+"/o", "x"), "%s, after a POST with status %d", bucket, enabled)
+		return step <= 0
+	})
+}
+
 // An outer filter checks an upload against the bucket, and a sub-request of its own then refreshes the settings.
 func TestUploadThatWasCheckedAgainstEarlierBucket(t *testing.T) {
 	t.Parallel()

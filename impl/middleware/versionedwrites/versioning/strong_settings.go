@@ -43,6 +43,17 @@ func (f *filter) announceVersioning(ctx context.Context, req *web.Request, bucke
 	return web.NewResponse(http.StatusServiceUnavailable)
 }
 
+// confirmVersionsContainer is the last step of enabling versioning. If the bucket has been deleted and created again since
+// the first step, the new bucket has got the setting, but the versions container has gone with the old one.
+func (w *bucketWriter) confirmVersionsContainer(ctx context.Context) error {
+	ctx = context.WithoutCancel(ctx)
+	now, err := w.refresh(ctx, w.path)
+	if err != nil || stateOfBucket(now) != bucketOpen {
+		return err
+	}
+	return w.restoreVersionsContainer(ctx, now)
+}
+
 // whileUnversioned serves a write to a strongly consistent bucket that has never been versioned. It checks that again when
 // the write has been ordered and has only the end of its body to send, if any, so that it follows no versioned write. It also
 // checks after the write, which any versioned write is then sure to see.
