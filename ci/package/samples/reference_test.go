@@ -137,17 +137,17 @@ func (r *reference) file(b *strings.Builder, file string) {
 				options = append(options, l)
 			}
 		}
-		r.table(b, r.link(heading.Section), options)
+		r.table(b, r.link(file, heading.Section), options)
 	}
 }
 
 // link returns a link to the next heading of a section. Markdown numbers repeated anchors.
-func (r *reference) link(section string) string {
+func (r *reference) link(file, section string) string {
 	anchor := strings.ToLower(strings.ReplaceAll(section, ":", ""))
 	if r.anchors[anchor]++; r.anchors[anchor] > 1 {
 		anchor = fmt.Sprint(anchor, "-", r.anchors[anchor]-1)
 	}
-	return fmt.Sprintf("[%s](#%s)", section, anchor)
+	return fmt.Sprintf("[%s in %s](#%s)", section, file, anchor)
 }
 
 // table writes the options of the section with the given link. It only names those that an
