@@ -168,7 +168,7 @@ func (r *reference) table(b *strings.Builder, link string, options []Line) {
 		b.WriteString("\n| option | value | description |\n|---|---|---|\n" + strings.Join(rows, ""))
 	}
 	for _, earlier := range slices.Sorted(maps.Keys(repeated)) {
-		fmt.Fprintf(b, "\nDescribed under %s: `%s`.\n", earlier, strings.Join(repeated[earlier], "`, `"))
+		fmt.Fprintf(b, "\nThis section also accepts `%s`. For the description, see %s.\n", strings.Join(repeated[earlier], "`, `"), earlier)
 	}
 }
 

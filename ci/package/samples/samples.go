@@ -133,7 +133,8 @@ func explainReplacedValues(descriptions map[string]string) error {
 			in = l.Section
 			isReplaced := l.Commented && withDefaults(name, l, text) != text
 			if key := in + "/" + l.Option; isReplaced && l.Value != "" {
-				descriptions[key] = cmp.Or(descriptions[key], descriptions[l.Option]) + " Without this option, the value is " + l.Value + "."
+				note := " The files of a new store set the value shown. If your file lacks the option, apus uses " + l.Value + "."
+				descriptions[key] = cmp.Or(descriptions[key], descriptions[l.Option]) + note
 			}
 		}
 	}
