@@ -145,6 +145,22 @@ func TestBucketIsRecreatedAtEachStepOfEnablingVersioning(t *testing.T) {
 	})
 }
 
+func TestBucketComesAndGoesAtEachStepOfCreatingAVersionedOne(t *testing.T) {
+	t.Parallel()
+	atEachStep(t, func(a *aio, other versioningProxy, bucket string, step int) bool {
+		bucket += "-new"
+		created := a.versioningProxy(t, func() bool {
+			if step--; step == 0 {
+				other("PUT", bucket, "")
+				assert.Equal(t, 204, other("DELETE", bucket, ""), bucket)
+			}
+			return true
+		})("PUT", bucket, "", "X-Versions-Enabled", "true")
+		assert.Contains(t, []int{201, 404}, other("PUT", bucket+"/o", "x"), "%s, after a PUT with status %d", bucket, created)
+		return step <= 0
+	})
+}
+
 // An outer filter checks an upload against the bucket, and a sub-request of its own then refreshes the settings.
 func TestUploadThatWasCheckedAgainstEarlierBucket(t *testing.T) {
 	t.Parallel()

@@ -116,7 +116,9 @@ func (f *filter) setEnabled(ctx context.Context, req *web.Request, version strin
 		undo := f.mover.Request(req, http.MethodDelete, version, swift.Path{Account: path.Account, Container: hidden})
 		f.next.Serve(ctx, undo).Discard()
 	}
-	if resp.OK() && info.Strong(req, containerInfo) {
+	isNew := !containerInfo.OK()
+	mayBeStrong := info.Strong(req, containerInfo) || isNew && f.policies.HasStrong()
+	if resp.OK() && mayBeStrong {
 		w := f.bucketWriter(req, path)
 		if err := w.confirmVersionsContainer(ctx); err != nil {
 			resp.Discard()

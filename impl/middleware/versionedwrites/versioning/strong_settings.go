@@ -43,12 +43,12 @@ func (f *filter) announceVersioning(ctx context.Context, req *web.Request, bucke
 	return web.NewResponse(http.StatusServiceUnavailable)
 }
 
-// confirmVersionsContainer is the last step of enabling versioning. If the bucket has been deleted and created again since
-// the first step, the new bucket has got the setting, but the versions container has gone with the old one.
+// confirmVersionsContainer is the last step of enabling versioning. If a bucket of this name has been deleted since
+// the first step, the next bucket has got the setting, but the versions container has gone with the deleted one.
 func (w *bucketWriter) confirmVersionsContainer(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
 	now, err := w.refresh(ctx, w.path)
-	if err != nil || stateOfBucket(now) != bucketOpen {
+	if err != nil || stateOfBucket(now) != bucketOpen || !info.Strong(w.req, now) {
 		return err
 	}
 	return w.restoreVersionsContainer(ctx, now)
