@@ -11,7 +11,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/swift/notification"
+	"apus/impl/s3/notification"
 )
 
 func TestLambdaParsesAmazonsShape(t *testing.T) {

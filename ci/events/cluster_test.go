@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/ci/interop/peer"
-	"apus/impl/client/iamapi"
 	"apus/impl/host/real"
+	"apus/impl/s3/iamapi"
 )
 
 var (

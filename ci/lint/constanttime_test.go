@@ -14,7 +14,7 @@ import (
 func TestSecretsAreComparedInConstantTime(t *testing.T) {
 	for _, c := range []struct{ file, function string }{
 		{"impl/middleware/tempurl/sign/sign.go", "Matches"},
-		{"impl/middleware/s3api/signature/signature.go", "equal"},
+		{"impl/s3/signature/signature.go", "equal"},
 		{"impl/middleware/iam/caller.go", "sameSecret"},
 		{"impl/middleware/tempauth/users.go", "checkKey"},
 		{"impl/middleware/tempauth/authorize.go", "bySyncKey"},

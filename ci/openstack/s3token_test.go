@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	api "apus/impl/client/keystone"
-	"apus/impl/middleware/s3api/grants"
-	"apus/impl/middleware/s3api/signature/signtest"
+	"apus/impl/s3/grants"
+	"apus/impl/s3/signature/signtest"
 	"apus/impl/web"
 	"apus/sim/keystone"
 )

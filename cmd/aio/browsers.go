@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"apus/impl/daemon"
-	"apus/impl/middleware/s3api/cors"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/cors"
+	"apus/impl/s3/s3err"
 	"apus/impl/tools/layout"
 	"apus/impl/web"
 )

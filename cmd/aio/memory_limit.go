@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"apus/impl/host"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

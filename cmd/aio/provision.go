@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"apus/cmd/internal/apply"
-	"apus/impl/client/iamapi"
 	"apus/impl/host/real"
+	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
 

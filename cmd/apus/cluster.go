@@ -12,10 +12,10 @@ import (
 
 	"apus/cmd/internal/usercmd"
 	"apus/cmd/version"
-	"apus/impl/client/iamapi"
 	"apus/impl/cluster"
 	"apus/impl/cluster/agent"
 	"apus/impl/host/real"
+	"apus/impl/s3/iamapi"
 	"apus/impl/tools/clustercmd"
 )
 

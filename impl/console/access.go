@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
 	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
@@ -202,8 +202,8 @@ func (s statement) about(actions ...string) bool {
 	_ = json.Unmarshal(s.raw, &named) // it fails for a list of resources, after the actions have been read
 	named.Effect, named.Resource = "Allow", "*"
 	text, _ := json.Marshal(map[string]any{"Statement": named})
-	p, err := policy.ParseIdentity(text, "")
-	return err != nil || p.MayAllow(policy.Principal{}, actions...)
+	p, err := accesspolicy.ParseIdentity(text, "")
+	return err != nil || p.MayAllow(accesspolicy.Principal{}, actions...)
 }
 
 func indent(text string) string {

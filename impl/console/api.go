@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/lib/panics"
 	"apus/impl/middleware/containerquotas"
 	"apus/impl/queue/multipart"
+	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
 

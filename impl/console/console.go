@@ -22,9 +22,9 @@ import (
 	"sync"
 	"time"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/console/operations"
 	"apus/impl/daemon"
+	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
 

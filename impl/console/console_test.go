@@ -17,8 +17,8 @@ import (
 
 	"apus/cmd/aio"
 	"apus/cmd/aio/aiotest"
-	"apus/impl/client/iamapi"
 	"apus/impl/host/real"
+	"apus/impl/s3/iamapi"
 )
 
 var pages = []string{

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/host"
 	"apus/impl/lib/panics"
+	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
 

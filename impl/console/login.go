@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/daemon"
+	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/daemon"
 	"apus/impl/middleware/iam"
+	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
 

@@ -16,7 +16,7 @@ import (
 	"time"
 	"unicode"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/host"
+	"apus/impl/s3/iamapi"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
 

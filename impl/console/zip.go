@@ -14,8 +14,8 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/lib/panics"
+	"apus/impl/s3/iamapi"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

@@ -14,9 +14,9 @@ import (
 	"apus/impl/queue/expiry"
 	"apus/impl/queue/registry"
 	"apus/impl/ring"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
-	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"apus/conformance/target"
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 	"apus/sim/reference"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 	"apus/sim/reference"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/swift/replication"
+	"apus/impl/s3/replication"
 	"apus/sim/reference"
 )
 

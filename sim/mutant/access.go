@@ -30,7 +30,7 @@ func accessBugs() []Mutant {
 		foundBy("access", "swift-copy-has-no-source", "a Deny on s3:x-amz-copy-source does not apply to a Swift copy", "access/changed",
 			Edit{effects, "effects[0].CopyOf = &r.CopyOf[0]", ""}),
 		foundBy("access", "deny-ends-with-path", "a bucket policy's Deny for a user ends when the user's path changes", "access/not-refused",
-			Edit{"impl/middleware/s3api/policy/principal.go", "anyPath := restricts || ", "anyPath := !restricts && "}),
+			Edit{"impl/s3/accesspolicy/principal.go", "anyPath := restricts || ", "anyPath := !restricts && "}),
 	}
 }
 
@@ -55,12 +55,12 @@ func omittedChecks() []Mutant {
 		changes("stack-popped-unchecked", "a DELETE restores an archived version without the right to write",
 			Edit{dir + "versionedwrites/legacy/write.go", "denial := versions.authorizeOnce(ctx); denial != nil", "denial := (*web.Response)(nil); denial != nil"}),
 		changes("form-upload-unchecked", "an S3 browser upload is not authorized",
-			Edit{dir + "s3api/post_form.go", `action: "PutObject"}); err != nil {`, "action: \"PutObject\"}); hasErrorCode(err, s3err.AccessDenied) {\nc.trusted = true\n} else if err != nil {"}),
+			Edit{"impl/middleware/s3api/post_form.go", `action: "PutObject"}); err != nil {`, "action: \"PutObject\"}); hasErrorCode(err, s3err.AccessDenied) {\nc.trusted = true\n} else if err != nil {"}),
 		changes("key-of-bulk-deletion-unchecked", "DeleteObjects deletes the keys that its client may not",
-			Edit{dir + "s3api/delete_objects.go", "auth, err := h.auth.authorizeDelete(&d)\n",
+			Edit{"impl/middleware/s3api/delete_objects.go", "auth, err := h.auth.authorizeDelete(&d)\n",
 				"auth, err := h.auth.authorizeDelete(&d)\nif err != nil {\nauth, err = h.auth.narrowed(), nil\nauth.call.key, auth.call.trusted = d.key, true\n}\n"}),
 		discloses("source-grants-unchecked", "with s3_acl, an S3 copy ignores the grants of its source",
-			Edit{dir + "s3api/copy.go", "err := reader.checkSourceGrants(source); err != nil", "err := error(nil); err != nil"}),
+			Edit{"impl/middleware/s3api/copy.go", "err := reader.checkSourceGrants(source); err != nil", "err := error(nil); err != nil"}),
 		discloses("sysmeta-disclosed", "responses of the Swift API have the tags of objects",
 			Edit{dir + "gatekeeper/gatekeeper.go", "	Strip(resp.Header)\n", ""}),
 		discloses("owner-headers-shown", "whoever may list a container learns its TempURL keys",

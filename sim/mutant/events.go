@@ -19,7 +19,7 @@ func eventBugs() []Mutant {
 		foundWith("cases", races, "event-for-refused-write", "a write whose condition fails gives an event", "events/phantom",
 			Edit{write, "return resp.OK() || deletesKey", "return resp.OK() || resp.Status == http.StatusPreconditionFailed || deletesKey"}),
 		foundWith("cases", alone, "event-prefix-ignored", "a rule applies to keys outside its prefix", "events/phantom",
-			Edit{"impl/swift/notification/notification.go", "return strings.HasPrefix(key, prefix) && ", "return strings.HasPrefix(key, prefix[:0]) && "}),
+			Edit{"impl/s3/notification/notification.go", "return strings.HasPrefix(key, prefix) && ", "return strings.HasPrefix(key, prefix[:0]) && "}),
 		foundWith("cases", requests, "event-without-open-row", "a write that takes effect and is not acknowledged gives no event", "events/final",
 			Edit{write, " p.rule != nil {\n\t\t\tp.row", " p.rule != nil && false {\n\t\t\tp.row"}),
 		foundWith("cases", "events=on cases=races consistency=skewed", "event-sequencer-from-clock", "a sequencer is the time at which the proxy has finished the write", "events/final",

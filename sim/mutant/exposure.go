@@ -32,7 +32,7 @@ func exposureBugs() []Mutant {
 		one("s3-private-acl-ignored", "exposure-private-object", "an object uploaded as private to a public bucket is public",
 			Edit{dir + "acl.go", "isPrivateACL(canned) && swiftPath(r).IsObject()", "isPrivateACL(canned) && r == nil"}),
 		one("s3-form-type-list", "exposure-form-types", "a form that is limited to images stores a page that browsers run",
-			Edit{dir + "form/policy.go", `if c.field != "content-type" {`, `if c.field != "" {`}),
+			Edit{"impl/s3/form/policy.go", `if c.field != "content-type" {`, `if c.field != "" {`}),
 		one("s3-anonymous-overrides", "exposure-overrides", "an anonymous client can have a public object served as HTML",
 			Edit{dir + "params.go", "case h.call.unsignedAccount != \"\":", "case h.call.unsignedAccount != \"\" && !given:"}, "anonymous"),
 		one("s3-missing-key-revealed", "exposure-missing-key", "an unauthorized user learns which keys exist",

@@ -30,7 +30,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 	"apus/impl/swift"
 )
 

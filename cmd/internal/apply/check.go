@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/lib/usertext"
 	"apus/impl/middleware/events"
 	"apus/impl/middleware/iam"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/iamapi"
+	"apus/impl/s3/s3err"
 )
 
 // This file checks the targets and identities of a file, without a store.
@@ -143,7 +143,7 @@ func checkIdentityPolicy(e *FileError, line int, name string, doc Document) {
 		e.add(line, "the policy %s needs a document", name)
 		return
 	}
-	_, err := policy.ParseIdentity([]byte(doc), "")
+	_, err := accesspolicy.ParseIdentity([]byte(doc), "")
 	e.addError(line, "the policy "+name, err)
 }
 
@@ -249,7 +249,7 @@ func (r *Role) check(e *FileError, name string) {
 		e.add(r.line, "the role %s needs trust, the policy that says who may assume it", name)
 		return
 	}
-	_, err := policy.ParseTrust([]byte(r.Trust))
+	_, err := accesspolicy.ParseTrust([]byte(r.Trust))
 	e.addError(r.at("trust"), "trust", err)
 }
 

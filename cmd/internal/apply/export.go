@@ -10,8 +10,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/events"
+	"apus/impl/s3/iamapi"
 )
 
 // Export writes the file of the account, without secrets and expired keys. It omits the settings that have their defaults.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 // Action is the class of a change.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"apus/impl/client/s3"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/swift/notification"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/notification"
 )
 
 // bucketTask is a task for a bucket. have is empty if the bucket is new.
@@ -168,7 +168,7 @@ func (t bucketTask) set(s setting) {
 		text = []byte("<NotificationConfiguration/>")
 	}
 	label := s.name
-	if doc, err := policy.Parse(text, t.name); s.name == policySetting.name && err == nil && doc.Public() {
+	if doc, err := accesspolicy.Parse(text, t.name); s.name == policySetting.name && err == nil && doc.Public() {
 		label += " (public)"
 	}
 	if s.name == lifecycleSetting.name && slices.ContainsFunc(t.want.Lifecycle, LifecycleRule.expiresAll) {
@@ -199,7 +199,7 @@ func (t bucketTask) checkTargets() {
 func (t bucketTask) planAccess() {
 	block, changesBlock := t.have.PublicAccessBlock, t.manages(blockSetting.name) && blockSetting.differs(t.want, t.have)
 	changesPolicy, isPublic := t.manages(policySetting.name) && policySetting.differs(t.want, t.have), false
-	if doc, err := policy.Parse([]byte(t.want.Policy), t.name); err == nil { // otherwise there is none
+	if doc, err := accesspolicy.Parse([]byte(t.want.Policy), t.name); err == nil { // otherwise there is none
 		if isPublic = doc.Public(); changesPolicy {
 			t.checkAccounts(t.want.at("policy"), doc)
 		} else if t.namesCreated(doc) {

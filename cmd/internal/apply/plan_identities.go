@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam"
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/iamapi"
 )
 
 // This file plans the changes in IAM.
@@ -317,7 +317,7 @@ func (p *planner) planUser(name string, want, have *User) {
 }
 
 // namesCreated reports whether a bucket or trust policy names a new user or role. It gives rights only to those that exist when it is stored.
-func (p *planner) namesCreated(doc *policy.Policy) bool {
+func (p *planner) namesCreated(doc *accesspolicy.Policy) bool {
 	return slices.ContainsFunc(doc.Principals(), func(principal string) bool {
 		arn := iam.ParsePrincipal(principal)
 		return p.created[arn.Kind+"/"+fold(arn.Base())]
@@ -326,7 +326,7 @@ func (p *planner) namesCreated(doc *policy.Policy) bool {
 
 // checkAccounts refuses a policy that denies a user or role of the file in another account, as one that has been exported there does.
 // Its Deny would apply to no one.
-func (p *planner) checkAccounts(line int, doc *policy.Policy) {
+func (p *planner) checkAccounts(line int, doc *accesspolicy.Policy) {
 	for _, principal := range doc.DeniedPrincipals() {
 		arn, _ := iamapi.ParseARN(principal)
 		inFile := arn.Kind == "user" && p.want.Users[arn.Base()] != nil || arn.Kind == "role" && p.want.Roles[arn.Base()] != nil
@@ -355,7 +355,7 @@ func (p *planner) planRole(name string, want, have *Role) {
 	at := func(phase phase) *task { return p.newTask(phase, "role", name, &want.source, "RoleName", name) }
 	t, last := at(rolesPhase), at(credentialsPhase)
 	duration := strconv.FormatInt(cmp.Or(want.MaxSessionDuration, iam.DefaultSession), 10)
-	trust, _ := policy.ParseTrust([]byte(want.Trust)) // Load has checked it
+	trust, _ := accesspolicy.ParseTrust([]byte(want.Trust)) // Load has checked it
 	putTrust := func(doc Document) step { return t.call("UpdateAssumeRolePolicy", "PolicyDocument", string(doc)) }
 	planTrust := func() {
 		p.checkAccounts(want.at("trust"), trust)

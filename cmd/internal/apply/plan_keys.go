@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam"
+	"apus/impl/s3/iamapi"
 )
 
 // planKeys changes the keys that work in t, which comes first, and the others in last. A secret cannot be recovered, so only pruning

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"sync"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/events"
 	"apus/impl/middleware/iam"
+	"apus/impl/s3/iamapi"
 )
 
 // This file reads a store into the types of a file.

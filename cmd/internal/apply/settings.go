@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/middleware/s3api/cors"
-	"apus/impl/middleware/s3api/lifecycle"
-	"apus/impl/middleware/s3api/lock"
-	"apus/impl/middleware/s3api/tags"
+	"apus/impl/s3/cors"
+	"apus/impl/s3/lifecycle"
+	"apus/impl/s3/lock"
+	"apus/impl/s3/tags"
 )
 
 // This file converts the settings of a bucket from and to the documents of the S3 API.

@@ -16,10 +16,10 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/client/s3"
 	"apus/impl/lib/panics"
-	"apus/impl/middleware/s3api/cors"
+	"apus/impl/s3/cors"
+	"apus/impl/s3/iamapi"
 )
 
 // concurrency is the number of resources that are read or changed at once.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/host/real"
 	"apus/impl/lib/usertext"
+	"apus/impl/s3/iamapi"
 )
 
 // This file has the commands of "mc admin" that change users, groups and policies. They use IAM, not MinIO's admin API. Each can be repeated.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 // This file has the commands of "mc admin" that only read.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"apus/cmd/internal/miniotarget"
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 // serviceFlags are those that scripts pass because MinIO's client otherwise needs a terminal.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 // A service account of an IAM user is its second key. The server's first user is not in IAM, so each of its service accounts is a

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 	"apus/impl/tools"
 )
 

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"apus/cmd/internal/apply"
-	"apus/impl/client/iamapi"
 	"apus/impl/client/s3"
 	"apus/impl/host"
+	"apus/impl/s3/iamapi"
 )
 
 // applyOptions are the flags of "apus apply".

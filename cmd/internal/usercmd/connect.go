@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/host/real"
+	"apus/impl/s3/iamapi"
 )
 
 const (

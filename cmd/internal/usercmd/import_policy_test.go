@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/cmd/aio"
-	"apus/impl/swift/imports"
+	"apus/impl/s3/imports"
 )
 
 // startMoveWithPolicy returns a move whose source has the key k, a public policy with a further statement, and a public access block.

@@ -24,7 +24,7 @@ import (
 	"apus/cmd/aio/aiotest"
 	"apus/impl/client/s3"
 	"apus/impl/host/real"
-	"apus/impl/swift/imports"
+	"apus/impl/s3/imports"
 )
 
 // move is two clusters, and a proxy before the first that a test can make misbehave.

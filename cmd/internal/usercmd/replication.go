@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"apus/impl/client/s3"
-	"apus/impl/swift/replication"
+	"apus/impl/s3/replication"
 )
 
 func (s *session) replicationCommand() *cobra.Command {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 // readBuckets returns a user's buckets. foreign is true if their policy is not one that iamapi.GrantsPolicy returns.

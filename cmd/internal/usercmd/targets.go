@@ -15,10 +15,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/client/target"
 	"apus/impl/lib/textfile"
 	"apus/impl/middleware/events"
+	"apus/impl/s3/iamapi"
 	"apus/impl/swift"
 )
 

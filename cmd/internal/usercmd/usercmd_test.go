@@ -20,7 +20,7 @@ import (
 	"apus/cmd/aio"
 	"apus/cmd/aio/aiotest"
 	"apus/cmd/internal/mc"
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 // shell runs commands with some variables. local is the proxy of its machine, if any.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 // change returns a command that performs one action on the user or account in its operand. param is the operand's parameter.

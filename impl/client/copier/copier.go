@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"apus/impl/client/s3"
-	"apus/impl/swift/imports"
+	"apus/impl/s3/imports"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"apus/impl/lib/quorum"
+	"apus/impl/s3/imports"
 	"apus/impl/swift"
-	"apus/impl/swift/imports"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )

@@ -11,7 +11,7 @@ import (
 
 	"apus/impl/client/copier"
 	"apus/impl/client/s3"
-	"apus/impl/swift/replication"
+	"apus/impl/s3/replication"
 )
 
 // This file compares and updates the attributes of a copy. Another apus gets tags and legal holds with their histories, which it merges

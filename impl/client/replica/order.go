@@ -9,8 +9,8 @@ import (
 
 	"apus/impl/client/copier"
 	"apus/impl/client/s3"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/replication"
 )
 
 // A store that chooses its own IDs orders the versions of a key by their arrival. A version is therefore copied after all older ones

@@ -19,9 +19,9 @@ import (
 
 	"apus/impl/client/copier"
 	"apus/impl/client/s3"
+	"apus/impl/s3/imports"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/imports"
-	"apus/impl/swift/replication"
 )
 
 // Destination is a bucket that is ready for replicas.

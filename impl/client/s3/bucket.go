@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"net/url"
 
+	"apus/impl/s3/imports"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/imports"
-	"apus/impl/swift/replication"
 )
 
 // Create creates the bucket.

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/swift/replication"
+	"apus/impl/s3/replication"
 )
 
 // Object is what the header of a GET or HEAD says about a version.

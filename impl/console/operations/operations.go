@@ -17,10 +17,10 @@ import (
 	"slices"
 	"strconv"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/cluster/agent"
 	"apus/impl/host"
 	"apus/impl/middleware/iam"
+	"apus/impl/s3/iamapi"
 	"apus/impl/tools/clustercmd"
 )
 

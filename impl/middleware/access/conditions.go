@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"strings"
 
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/middleware/s3api/tags"
 	"apus/impl/middleware/versionedwrites/versioning"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/tags"
 	"apus/impl/swift"
 )
 
@@ -14,14 +14,14 @@ import (
 type conditionValues struct {
 	source func(key string) ([]string, error)
 	known  map[string][]string
-	// anonymous is set while the keys that name the client have the value policy.Anonymous, and askedName once a policy has used one.
+	// anonymous is set while the keys that name the client have the value accesspolicy.Anonymous, and askedName once a policy has used one.
 	anonymous, askedName bool
 }
 
 func (c *conditionValues) get(key string) ([]string, error) {
-	if c.anonymous && policy.NamesAnonymous(key) {
+	if c.anonymous && accesspolicy.NamesAnonymous(key) {
 		c.askedName = true
-		return []string{policy.Anonymous}, nil
+		return []string{accesspolicy.Anonymous}, nil
 	} else if values, ok := c.known[key]; ok {
 		return values, nil
 	}
@@ -46,9 +46,9 @@ func (c *conditionValues) forgetAnonymous() bool {
 func TagValues(key string, existing, requested func() (tags.List, error)) (values []string, ok bool, err error) {
 	const allKeys = "s3:requestobjecttagkeys"
 	load := requested
-	name, ok := strings.CutPrefix(key, policy.RequestTag)
+	name, ok := strings.CutPrefix(key, accesspolicy.RequestTag)
 	if !ok && key != allKeys {
-		if name, ok = strings.CutPrefix(key, policy.ExistingTag); !ok {
+		if name, ok = strings.CutPrefix(key, accesspolicy.ExistingTag); !ok {
 			return nil, false, nil
 		}
 		load = existing

@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 
 	"apus/impl/assert"
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
 	"apus/impl/swift/effect"
 	"apus/impl/swift/objectlock"
 )
@@ -26,7 +26,7 @@ import (
 type Facts interface {
 	// Bucket returns the settings of a target's bucket, which are zero if it does not exist.
 	Bucket(on effect.Target) (Bucket, error)
-	// Conditions returns the source of the condition keys of one action. See [policy.Request.Value].
+	// Conditions returns the source of the condition keys of one action. See [accesspolicy.Request.Value].
 	Conditions(e effect.Effect, action string) func(key string) ([]string, error)
 	// ACL returns the refusal of the ACLs or the auth filter, or else whether they know the sender as the owner.
 	// unallowed is the first action that no policy has allowed, if there is one.
@@ -41,7 +41,7 @@ type Facts interface {
 
 // Bucket holds the settings of a bucket that affect access.
 type Bucket struct {
-	Policy *policy.Policy // nil if it has none
+	Policy *accesspolicy.Policy // nil if it has none
 	// RestrictsPublic confines a public policy to the users of the bucket's account.
 	RestrictsPublic bool
 	// Versioned is set once versioning has been enabled or suspended, and Archived while the bucket has legacy versioning.
@@ -191,11 +191,11 @@ func (d decision) judge(e effect.Effect) Verdict {
 		switch {
 		case err != nil:
 			return Verdict{Outcome: Undecided, Err: err}
-		case result == policy.Deny:
+		case result == accesspolicy.Deny:
 			return Verdict{Outcome: Denied, Action: action, On: e.On, Cause: cause}
 		case e.Kind == effect.Unknown:
 			v = Verdict{Outcome: NeedsOwner, On: e.On}
-		case result != policy.Allow && d.needsAllow(e) && v.Allowed():
+		case result != accesspolicy.Allow && d.needsAllow(e) && v.Allowed():
 			v = Verdict{Outcome: NotAllowed, Action: action, On: e.On}
 		}
 	}
@@ -230,26 +230,26 @@ func isClientSegment(on effect.Target) bool {
 }
 
 // evaluate returns what the sender's and the bucket's policies say about an action, and the cause of a Deny.
-func (d decision) evaluate(e effect.Effect, bucket Bucket, action string) (_ policy.Decision, cause string, err error) {
+func (d decision) evaluate(e effect.Effect, bucket Bucket, action string) (_ accesspolicy.Decision, cause string, err error) {
 	who := d.who
 	if bucket.Policy == nil && who.Rights == nil {
-		return policy.NoDecision, "", nil
+		return accesspolicy.NoDecision, "", nil
 	}
 	values := conditionValues{source: d.facts.Conditions(e, action), anonymous: who.Class == Anonymous}
-	r := &policy.Request{
+	r := &accesspolicy.Request{
 		Action: action, Bucket: cmp.Or(e.On.Bucket, "*"), Key: e.On.Key, Prefix: e.On.Prefix,
 		Principal: who.Principal, Value: values.get, Steps: d.facts.Steps(),
 	}
 	rules := bucket.Policy.For(who.Rights)
 	result, err := rules.Decide(r)
-	if err == nil && result != policy.Deny && values.forgetAnonymous() { // stored policies may exclude unsigned requests by the absence of these keys
-		var without policy.Decision
-		if without, err = rules.Decide(r); without != policy.Allow {
+	if err == nil && result != accesspolicy.Deny && values.forgetAnonymous() { // stored policies may exclude unsigned requests by the absence of these keys
+		var without accesspolicy.Decision
+		if without, err = rules.Decide(r); without != accesspolicy.Allow {
 			result = without
 		}
 	}
-	if result == policy.Allow && who.Account != e.On.Account && !d.admitsVisitor(bucket) {
-		result = policy.NoDecision
+	if result == accesspolicy.Allow && who.Account != e.On.Account && !d.admitsVisitor(bucket) {
+		result = accesspolicy.NoDecision
 	}
 	return result, r.Reason, err
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
 	"apus/impl/swift/effect"
 )
 
@@ -57,16 +57,16 @@ func document(principal string, statements []string) []byte {
 
 func TestDecide(t *testing.T) {
 	bucket := func(statements ...string) Bucket {
-		p, err := policy.Parse(document(`"Principal":"*",`, statements), "b")
+		p, err := accesspolicy.Parse(document(`"Principal":"*",`, statements), "b")
 		require.NoError(t, err)
 		return Bucket{Policy: p}
 	}
 	iam := func(statements ...string) *Identity {
-		who := &Identity{Class: IAM, Account: "a", Principal: policy.Principal{ID: "id", Key: "id", Names: []string{"u"}}, Rights: &policy.Rights{}}
+		who := &Identity{Class: IAM, Account: "a", Principal: accesspolicy.Principal{ID: "id", Key: "id", Names: []string{"u"}}, Rights: &accesspolicy.Rights{}}
 		if statements != nil {
-			p, err := policy.ParseIdentity(document("", statements), "its policy")
+			p, err := accesspolicy.ParseIdentity(document("", statements), "its policy")
 			require.NoError(t, err)
-			who.Rights.Policies = []*policy.Policy{p}
+			who.Rights.Policies = []*accesspolicy.Policy{p}
 		}
 		return who
 	}
@@ -130,7 +130,7 @@ func TestDecide(t *testing.T) {
 		"IAM users stay in their account":         {foreign, read, state{bucket: bucket("Allow *")}, NotAllowed},
 		"limited users stay in their buckets":     {limited, read, state{bucket: bucket("Allow *")}, OffLimits},
 		"an absent value is no Deny":              {iam("Allow *", "Deny *"+ifTagged), read, state{}, ByPolicy},
-		"an unknown value makes a Deny apply":     {iam("Allow *", "Deny *"+ifTagged), read, state{tagErr: policy.ErrUnknown}, Denied},
+		"an unknown value makes a Deny apply":     {iam("Allow *", "Deny *"+ifTagged), read, state{tagErr: accesspolicy.ErrUnknown}, Denied},
 		"an unavailable value decides nothing":    {iam("Allow *", "Deny *"+ifTagged), read, state{tagErr: errors.New("down")}, Undecided},
 		"nor does an unavailable policy":          {iam("Allow *"), read, state{unavailable: true}, Undecided},
 		"a lock stops changes":                    {root, post, state{locked: true, owner: true}, Locked},

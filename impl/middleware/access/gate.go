@@ -7,7 +7,7 @@ import (
 
 	"apus/impl/assert"
 	"apus/impl/host"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift/effect"
 	"apus/impl/web"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
 	"apus/impl/swift/effect"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
@@ -27,7 +27,7 @@ const (
 // Identity is the sender of a request. The filter that authenticates the request creates it, and no one changes it.
 type Identity struct {
 	Class     Class
-	Principal policy.Principal
+	Principal accesspolicy.Principal
 	// Account is the Swift account to which the sender belongs.
 	Account string
 	// Name is what messages call the sender.
@@ -35,7 +35,7 @@ type Identity struct {
 	// Buckets, unless nil, are the only buckets that a configured user may use.
 	Buckets []string
 	// Rights are the identity and session policies of an IAM user or a session.
-	Rights *policy.Rights
+	Rights *accesspolicy.Rights
 	// Root is set for the IAM user root, but not for its sessions.
 	Root bool
 }
@@ -59,7 +59,7 @@ func SyncPeer() *Identity { return &Identity{Class: Peer, Name: "Container sync"
 
 // ConfiguredUser returns a user of tempauth or Keystone, given its canonical name and its account in Swift.
 func ConfiguredUser(name, account string, aliases []string, displayName string) *Identity {
-	who := &Identity{Class: Configured, Principal: policy.ConfiguredPrincipal(name, account), Account: account, Name: name}
+	who := &Identity{Class: Configured, Principal: accesspolicy.ConfiguredPrincipal(name, account), Account: account, Name: name}
 	if who.Principal.Aliases, who.Principal.DisplayName = aliases, displayName; displayName != "" {
 		who.Name = displayName
 	}

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 
 	"apus/impl/client/info"
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/middleware/s3api/tags"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/tags"
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
 	"apus/impl/swift/objectlock"
@@ -111,7 +111,7 @@ func (l *lookUp) Conditions(e effect.Effect, action string) func(key string) ([]
 	existing := sync.OnceValues(func() (tags.List, error) { return l.existingTags(e) })
 	requested := func() (tags.List, error) { return tags.Decode(chunks.Join(l.req.Header, objectlock.TagsPrefix)), nil }
 	return func(key string) ([]string, error) {
-		if values, ok, err := policy.ClientValue(key, l.who.Principal, l.req, l.Clock.Now()); ok {
+		if values, ok, err := accesspolicy.ClientValue(key, l.who.Principal, l.req, l.Clock.Now()); ok {
 			return values, err
 		} else if values, ok, err := TagValues(key, existing, requested); ok {
 			return values, err
@@ -142,7 +142,7 @@ func isOneObject(on effect.Target) bool { return !on.Prefix && on.Version != eff
 
 func (l *lookUp) existingTags(e effect.Effect) (tags.List, error) {
 	if !isOneObject(e.On) {
-		return nil, policy.ErrUnknown
+		return nil, accesspolicy.ErrUnknown
 	} else if e.On.Key == "" {
 		return nil, nil
 	}
@@ -164,7 +164,7 @@ func (l *lookUp) versionIDs(on effect.Target, action string) ([]string, error) {
 	case !strings.Contains(action, "ObjectVersion"):
 		return nil, nil
 	case on.Version == "", !isOneObject(on): // the request has not named the version that it changes
-		return nil, policy.ErrUnknown
+		return nil, accesspolicy.ErrUnknown
 	}
 	return VersionIDs(on.Version, func(id string) (http.Header, error) {
 		return l.head(on.AtVersion(id), url.Values{"symlink": {"get"}}, true)

@@ -13,9 +13,9 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/lib/parsecache"
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/swift/imports"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/imports"
 )
 
 // The keys of the settings that affect access, in the sysmeta of cached container and account info.
@@ -50,13 +50,13 @@ func UnpackPolicy(stored string) (text []byte, ids []string, err error) {
 		return nil, nil, err
 	}
 	rest := bytes.NewBuffer(packed) // flate does not read ahead from an io.ByteReader
-	text, err = io.ReadAll(io.LimitReader(flate.NewReader(rest), policy.MaxSize+1))
+	text, err = io.ReadAll(io.LimitReader(flate.NewReader(rest), accesspolicy.MaxSize+1))
 	return text, strings.Fields(rest.String()), err
 }
 
 // Settings parses the settings of buckets, and caches their policies. The zero value is ready to use.
 type Settings struct {
-	policies parsecache.Cache[policy.Policy]
+	policies parsecache.Cache[accesspolicy.Policy]
 }
 
 // Of returns the settings in the info of a bucket. A policy that cannot be parsed denies everything, since it is unknown what it was meant to deny.
@@ -69,12 +69,12 @@ func (s *Settings) Of(name string, have *info.ContainerInfo, log *slog.Logger) B
 	}
 	b.RestrictsPublic = slices.Contains(strings.Fields(have.Sysmeta[PublicAccessKey]), RestrictPublicBuckets)
 	var err error
-	b.Policy, err = s.policies.Get(name, stored, func() (*policy.Policy, int, error) {
+	b.Policy, err = s.policies.Get(name, stored, func() (*accesspolicy.Policy, int, error) {
 		text, ids, err := UnpackPolicy(stored)
 		if err != nil {
 			return nil, 0, err
 		}
-		rules, err := policy.Parse(text, name)
+		rules, err := accesspolicy.Parse(text, name)
 		if err == nil {
 			rules.Bind(ids)
 		}
@@ -82,7 +82,7 @@ func (s *Settings) Of(name string, have *info.ContainerInfo, log *slog.Logger) B
 	})
 	if err != nil {
 		log.Error("cannot parse the bucket policy; denying all requests", "bucket", name, "err", err)
-		b.Policy = policy.DenyAll()
+		b.Policy = accesspolicy.DenyAll()
 	}
 	if have.Sysmeta[imports.ClosedKey] != "" {
 		b.Policy = b.Policy.OnlyDenies()

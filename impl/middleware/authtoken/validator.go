@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/client/keystone"
 	"apus/impl/host"
+	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
 

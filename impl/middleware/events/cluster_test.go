@@ -18,10 +18,10 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/middleware/events"
+	"apus/impl/s3/iamapi"
 	"apus/impl/tools/layout"
 	"apus/impl/web"
 	"apus/sim/cluster"

@@ -10,8 +10,8 @@ import (
 	"apus/impl/client/replica"
 	"apus/impl/client/target"
 	"apus/impl/lib/panics"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/replication"
 )
 
 // comparedVersions is about the number of versions that one call of Compare reads.

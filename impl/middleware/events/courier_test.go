@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/events"
+	"apus/impl/s3/iamapi"
 	"apus/impl/storage/ballast"
 	"apus/impl/swift"
 	"apus/impl/web"

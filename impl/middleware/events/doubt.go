@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"apus/impl/queue/rows"
+	"apus/impl/s3/notification"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 )
 
 const (

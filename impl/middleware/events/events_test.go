@@ -13,9 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/daemon"
 	"apus/impl/middleware/events"
+	"apus/impl/s3/iamapi"
 	"apus/impl/storage/health"
 	"apus/impl/tools/healthreport"
 	"apus/impl/web"

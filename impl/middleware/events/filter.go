@@ -10,9 +10,9 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/client/replica"
+	"apus/impl/s3/notification"
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
-	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 

@@ -15,8 +15,8 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/panics"
 	"apus/impl/queue/rows"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/replication"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/keylock"
 	"apus/impl/queue/rows"
+	"apus/impl/s3/notification"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 

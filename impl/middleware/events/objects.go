@@ -15,8 +15,8 @@ import (
 	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/queue/multipart"
 	"apus/impl/queue/rows"
+	"apus/impl/s3/notification"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 

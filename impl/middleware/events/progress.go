@@ -9,8 +9,8 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/queue/rows"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/replication"
 )
 
 // The queue is the only record of replication: a version is at its destination unless it has a row. This file reads from it what

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/client/iamapi"
-	"apus/impl/swift/replication"
+	"apus/impl/s3/iamapi"
+	"apus/impl/s3/replication"
 	"apus/impl/web"
 	"apus/sim/cluster"
 	"apus/sim/scenario/harness"

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
-	"apus/impl/middleware/s3api/chunks"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/notification"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 )
 
 const (

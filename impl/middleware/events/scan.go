@@ -6,8 +6,8 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/queue/rows"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/replication"
 )
 
 // scan gives the next keys of a bucket their tasks, and returns the row that takes the place of its own.

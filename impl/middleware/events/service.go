@@ -15,9 +15,9 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/middleware/iam"
 	"apus/impl/middleware/iam/directory"
+	"apus/impl/s3/notification"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
-	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 

@@ -14,11 +14,11 @@ import (
 	"apus/impl/client/replica"
 	"apus/impl/client/s3"
 	"apus/impl/middleware"
-	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/queue/rows"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
-	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 

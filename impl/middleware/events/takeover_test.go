@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/swift/replication"
+	"apus/impl/s3/replication"
 	simnet "apus/sim/net"
 )
 

@@ -12,14 +12,14 @@ import (
 	"strings"
 	"unicode"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/client/target"
 	"apus/impl/middleware"
 	"apus/impl/middleware/iam"
 	"apus/impl/middleware/iam/directory"
 	"apus/impl/queue/rows"
+	"apus/impl/s3/iamapi"
+	"apus/impl/s3/notification"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 )
 
 const (

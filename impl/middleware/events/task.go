@@ -10,10 +10,10 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/client/replica"
-	"apus/impl/middleware/s3api/chunks"
 	"apus/impl/queue/rows"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/replication"
 )
 
 // task is the value of a row in the queue of a replication target.

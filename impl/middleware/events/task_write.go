@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"apus/impl/client/replica"
-	"apus/impl/middleware/s3api/chunks"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/notification"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 	"apus/impl/swift/objectlock"
-	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 

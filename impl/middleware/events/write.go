@@ -15,9 +15,9 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/panics"
 	"apus/impl/queue/rows"
+	"apus/impl/s3/notification"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
-	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 

@@ -33,8 +33,8 @@ import (
 	"apus/impl/host"
 	"apus/impl/middleware"
 	"apus/impl/middleware/tempurl/sign"
+	"apus/impl/s3/notification"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"apus/impl/middleware/access"
 	"apus/impl/middleware/iam/directory"
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
 	"apus/impl/swift/acl"
 	"apus/impl/swift/effect"
 	"apus/impl/web"
@@ -76,6 +76,6 @@ func IsPublic(readACL string, req *web.Request, object bool) bool {
 }
 
 // Denial returns the message for an action of IAM or STS that the caller's policies have not allowed.
-func (c *Caller) Denial(r *policy.Request) string {
+func (c *Caller) Denial(r *accesspolicy.Request) string {
 	return access.Refusal(c.ARN(), r.Service+":"+r.Action, r.ARN, cmp.Or(r.Reason, "no policy allows it"))
 }

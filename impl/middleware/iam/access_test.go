@@ -12,8 +12,8 @@ import (
 
 	"apus/cmd/aio"
 	"apus/cmd/aio/aiotest"
-	"apus/impl/client/iamapi"
 	"apus/impl/host/real"
+	"apus/impl/s3/iamapi"
 )
 
 // variants runs a test in each configuration that authorizes by other code.

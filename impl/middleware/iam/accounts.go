@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"strconv"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/client/info"
 	"apus/impl/lib/panics"
 	"apus/impl/middleware/iam/directory"
+	"apus/impl/s3/iamapi"
 	"apus/impl/swift"
 )
 

@@ -15,11 +15,11 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/lib/usertext"
 	"apus/impl/middleware/iam/directory"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/iamapi"
+	"apus/impl/s3/s3err"
 	"apus/impl/telemetry/logs"
 	"apus/impl/web"
 )
@@ -216,26 +216,26 @@ func (c *call) require(on *directory.Record) error { return c.requireAction(c.ac
 
 func (c *call) requireAction(action string, on *directory.Record) error {
 	r := c.policyRequest("iam", on, c.caller.Principal, c.policyValues(c.managed))
-	if r.Action = action; !c.caller.Reseller && c.ownDecision(r) != policy.Allow {
+	if r.Action = action; !c.caller.Reseller && c.ownDecision(r) != accesspolicy.Allow {
 		return iamapi.Errorf("AccessDenied", "%s", c.caller.Denial(r))
 	}
 	return nil
 }
 
 // ownDecision decides by the caller's policies or, for a user of another auth filter, by whether it owns its account.
-func (c *call) ownDecision(r *policy.Request) (d policy.Decision) {
+func (c *call) ownDecision(r *accesspolicy.Request) (d accesspolicy.Decision) {
 	if c.caller.Rights != nil {
 		d, _ = c.caller.Rights.Decide(r) // an error denies
 	} else if c.caller.Owner {
-		d = policy.Allow
+		d = accesspolicy.Allow
 	}
 	return d
 }
 
 // policyRequest returns the request for the action on a record, or on "*" if that is nil. more has the values of further condition keys.
-func (c *call) policyRequest(service string, on *directory.Record, p policy.Principal, more map[string][]string) *policy.Request {
-	r := &policy.Request{Service: service, Action: c.action, ARN: "*", Principal: p, Value: func(key string) ([]string, error) {
-		if values, ok, err := policy.ClientValue(key, p, c.req, c.host.Clock.Now()); ok {
+func (c *call) policyRequest(service string, on *directory.Record, p accesspolicy.Principal, more map[string][]string) *accesspolicy.Request {
+	r := &accesspolicy.Request{Service: service, Action: c.action, ARN: "*", Principal: p, Value: func(key string) ([]string, error) {
+		if values, ok, err := accesspolicy.ClientValue(key, p, c.req, c.host.Clock.Now()); ok {
 			return values, err
 		} else if values, ok := more[strings.ToLower(key)]; ok {
 			return values, nil

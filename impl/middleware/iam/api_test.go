@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/cmd/aio"
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 func TestRevocation(t *testing.T) {

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam/directory"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/iamapi"
+	"apus/impl/s3/s3err"
 )
 
 // This file has the actions on inline and managed policies.
@@ -18,7 +18,7 @@ import (
 // The limits on the policies of a user, group or role.
 const (
 	MaxAttached = 20
-	MaxInline   = policy.MaxSize // bytes of all inline policies
+	MaxInline   = accesspolicy.MaxSize // bytes of all inline policies
 )
 
 // malformed returns the error of a parser as IAM reports it.
@@ -31,7 +31,7 @@ func malformed(err error) error {
 
 func (c *call) policyDocument() (string, error) {
 	text := c.params.Get("PolicyDocument")
-	_, err := policy.ParseIdentity([]byte(text), "")
+	_, err := accesspolicy.ParseIdentity([]byte(text), "")
 	return text, malformed(err)
 }
 
@@ -201,7 +201,7 @@ func (c *call) requireDetachable(p *directory.Record) error {
 				continue
 			}
 			r := c.policyRequest("iam", holder, c.caller.Principal, c.policyValues(p))
-			if r.Action = action; c.ownDecision(r) != policy.Allow {
+			if r.Action = action; c.ownDecision(r) != accesspolicy.Allow {
 				return iamapi.Errorf("DeleteConflict", "The policy %s is attached to a %s for which %s may not perform iam:%s. It must be detached first.",
 					p.Name.Name, holders.Kind, c.caller.ARN(), action)
 			}

@@ -13,24 +13,24 @@ import (
 	"time"
 
 	"apus/impl/assert"
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam/directory"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/iamapi"
+	"apus/impl/s3/s3err"
 	"apus/impl/web"
 )
 
 // Caller is the authenticated sender of a request.
 type Caller struct {
 	Account   string // in Swift
-	Principal policy.Principal
+	Principal accesspolicy.Principal
 	// Rights is nil for a user of another auth filter, who has no policies.
-	Rights *policy.Rights
+	Rights *accesspolicy.Rights
 	// Owner and Reseller are as in web.Grant. Only users of other auth filters can be reseller administrators.
 	Owner, Reseller bool
 
 	claims claims
-	rights policy.Rights
+	rights accesspolicy.Rights
 	epoch  int // of an IAM user's account
 }
 
@@ -80,7 +80,7 @@ type claims struct {
 	Configured  string `json:"c,omitempty"`
 	Fingerprint string `json:"f,omitempty"`
 	// Principal has that user's other names, if the session has no role.
-	Principal policy.Principal `json:"cp,omitzero"`
+	Principal accesspolicy.Principal `json:"cp,omitzero"`
 	// Provider has instead vouched for the user.
 	Provider reference `json:"o,omitzero"`
 	// Subject and Audience are from its ID token (format version 14).
@@ -121,7 +121,7 @@ func (s *Service) seal(purpose string, c claims) string {
 // token is the content of a token.
 type token struct {
 	claims
-	policy *policy.Policy // nil if there is no session policy
+	policy *accesspolicy.Policy // nil if there is no session policy
 }
 
 // errUnknown means that a key does not exist, or that the client has not proved to have its secret.
@@ -205,12 +205,12 @@ func userName(r *directory.Record) string {
 }
 
 // principalOf returns a user or role under every name that a policy may use.
-func (s *Service) principalOf(r *directory.Record) policy.Principal {
+func (s *Service) principalOf(r *directory.Record) accesspolicy.Principal {
 	if r.Kind != directory.User && r.Kind != directory.Role && r.Kind != directory.Account {
-		return policy.Principal{}
+		return accesspolicy.Principal{}
 	}
 	arn, account := s.arn(r), s.accountName(r.Account)
-	p := policy.Principal{ID: r.ID, Key: r.ID, Accounts: slices.Compact([]string{account, r.Account}), Names: []string{arn.String()}, Tags: r.Tags}
+	p := accesspolicy.Principal{ID: r.ID, Key: r.ID, Accounts: slices.Compact([]string{account, r.Account}), Names: []string{arn.String()}, Tags: r.Tags}
 	for _, arn.Account = range p.Accounts {
 		p.Names = append(p.Names, arn.String(), iamapi.ARN{Account: arn.Account, Kind: arn.Kind, Name: arn.Base()}.String())
 	}
@@ -318,8 +318,8 @@ func (l lookUp) open(purpose, text string) (*token, moment, error) {
 	return t, l.records.clock.Elapsed() - (l.tokens.clock.Elapsed() - at), err
 }
 
-func parseSessionPolicy(text string) (*policy.Policy, error) {
-	return policy.ParseIdentity([]byte(text), "the session policy")
+func parseSessionPolicy(text string) (*accesspolicy.Policy, error) {
+	return accesspolicy.ParseIdentity([]byte(text), "the session policy")
 }
 
 // resolve returns the caller with its present rights, unless something that its claims depend on has been revoked.
@@ -334,7 +334,7 @@ func (l lookUp) resolve(t *token, since moment) (*Caller, error) {
 	if err := assert.Check(t.Policy == "" || t.policy != nil, "a session is never without its session policy"); err != nil {
 		return nil, err
 	}
-	c := &Caller{Account: t.Account, claims: t.claims, rights: policy.Rights{Session: t.policy}}
+	c := &Caller{Account: t.Account, claims: t.claims, rights: accesspolicy.Rights{Session: t.policy}}
 	var subject *record // the last one that exists has the rights
 	var read moment
 	for _, ref := range [...]*reference{&c.claims.Provider, &c.claims.User, &c.claims.Role} {
@@ -358,7 +358,7 @@ func (l lookUp) resolve(t *token, since moment) (*Caller, error) {
 	}
 	if t.isSession() {
 		c.Principal.Issued, c.Principal.Tags = time.Unix(t.Issued, 0), withTags(c.Principal.Tags, t.Tags)
-		c.Principal.Web = policy.WebIdentity{Provider: t.Provider.Name.Name, Subject: t.Subject, Audience: t.Audience}
+		c.Principal.Web = accesspolicy.WebIdentity{Provider: t.Provider.Name.Name, Subject: t.Subject, Audience: t.Audience}
 	}
 	c.Owner = !t.isSession() && c.rights.AllowEverything()
 	return c, nil

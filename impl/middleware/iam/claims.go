@@ -11,7 +11,7 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
 )
 
 // webClaims holds the claims of an ID token as condition values, by their names in lower case.
@@ -23,10 +23,10 @@ type claimValue struct {
 	unknown bool
 }
 
-// values returns the values of a claim as [policy.Request.Value] does.
+// values returns the values of a claim as [accesspolicy.Request.Value] does.
 func (w webClaims) values(name string) ([]string, error) {
 	if w[name].unknown {
-		return nil, policy.ErrUnknown
+		return nil, accesspolicy.ErrUnknown
 	}
 	return w[name].values, nil
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/host"
 	"apus/impl/middleware/iam"
+	"apus/impl/s3/iamapi"
 	"apus/impl/tools/layout"
 	"apus/sim/cluster"
 	"apus/sim/engine"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 func onPolicy(effect, action, arn string) string {

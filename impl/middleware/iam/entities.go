@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam/directory"
+	"apus/impl/s3/iamapi"
 )
 
 // This file has what the actions on users, groups, roles, policies and providers have in common.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam/directory"
+	"apus/impl/s3/iamapi"
 )
 
 // This file has the actions on groups. A group can be renamed, so its record has its ID as its name, and the account's index of

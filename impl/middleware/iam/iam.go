@@ -6,7 +6,7 @@
 //
 // # Who may do what
 //
-// [policy.Policy.Decide] makes every decision, from the policies of the user, its groups or the role, the session policy and, in the S3 API,
+// [accesspolicy.Policy.Decide] makes every decision, from the policies of the user, its groups or the role, the session policy and, in the S3 API,
 // the bucket policy. If none applies, the caller may do only what an ACL allows everyone. s3api asks about each operation, and this
 // filter about each Swift request and each sub-request that a link leads to; swift.go has the actions.
 //
@@ -33,15 +33,15 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/lib/keylock"
 	"apus/impl/middleware"
 	"apus/impl/middleware/access"
 	"apus/impl/middleware/iam/directory"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/iamapi"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -266,7 +266,7 @@ func (s *Service) fingerprint(name string) string {
 	return ""
 }
 
-// Bind returns the IDs of the IAM users and roles among the principals of a policy; see [policy.Policy.Bind].
+// Bind returns the IDs of the IAM users and roles among the principals of a policy; see [accesspolicy.Policy.Bind].
 func (s *Service) Bind(ctx context.Context, req *web.Request, principals []string) (ids []string, err error) {
 	ids, _, err = s.bind(ctx, req, principals)
 	return ids, err
@@ -310,7 +310,7 @@ func (s *Service) bind(ctx context.Context, req *web.Request, principals []strin
 	}
 	for _, id := range withPath {
 		if !slices.Contains(misplaced, id) {
-			ids = append(ids, policy.AnyPath(id))
+			ids = append(ids, accesspolicy.AnyPath(id))
 		}
 	}
 	return ids, accounts, nil

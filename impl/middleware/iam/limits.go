@@ -1,7 +1,7 @@
 package iam
 
 import (
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 // This file lets a client find the errors in several changes before it makes the first.

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam/directory"
+	"apus/impl/s3/iamapi"
 )
 
 // This file has the listings of records.

@@ -19,11 +19,11 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/client/tlsconfig"
 	"apus/impl/host"
 	"apus/impl/middleware/iam/directory"
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/iamapi"
 )
 
 // This file has the actions on OIDC providers, and AssumeRoleWithWebIdentity.
@@ -181,18 +181,18 @@ func (c *call) assumeRoleWithWebIdentity() (*result, error) {
 }
 
 // trustsWebIdentity reports whether a trust policy allows a user of a provider an action on the target.
-func (c *call) trustsWebIdentity(trust *policy.Policy, action, provider string, claims webClaims) bool {
-	r := c.policyRequest("sts", c.target, policy.Principal{}, map[string][]string{"sts:rolesessionname": c.params["RoleSessionName"]})
+func (c *call) trustsWebIdentity(trust *accesspolicy.Policy, action, provider string, claims webClaims) bool {
+	r := c.policyRequest("sts", c.target, accesspolicy.Principal{}, map[string][]string{"sts:rolesessionname": c.params["RoleSessionName"]})
 	others := r.Value
 	r.Action = action
-	r.Principal.Key, r.Value = policy.FederatedName(provider), func(key string) ([]string, error) {
-		if name, ok := policy.ClaimName(key, provider); ok {
+	r.Principal.Key, r.Value = accesspolicy.FederatedName(provider), func(key string) ([]string, error) {
+		if name, ok := accesspolicy.ClaimName(key, provider); ok {
 			return claims.values(name)
 		}
 		return others(key)
 	}
 	d, _ := trust.Decide(r) // an error denies
-	return d == policy.Allow
+	return d == accesspolicy.Allow
 }
 
 // unverifiedIssuer returns the issuer that a token claims, which only selects the provider that verifies it.

@@ -7,10 +7,10 @@ import (
 	"net/url"
 	"slices"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware"
 	"apus/impl/middleware/iam/directory"
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/iamapi"
 )
 
 // Operations is a service with further actions, on the cluster itself. They are for reseller administrators, for the owners of
@@ -27,7 +27,7 @@ type Operations interface {
 func (c *call) may(service, action string, on *directory.Record) bool {
 	r := c.policyRequest(service, on, c.caller.Principal, nil)
 	r.Action = action
-	return c.ownDecision(r) == policy.Allow && (!c.caller.claims.isSession() || c.caller.claims.Role.ID != "")
+	return c.ownDecision(r) == accesspolicy.Allow && (!c.caller.claims.isSession() || c.caller.claims.Role.ID != "")
 }
 
 func (c *call) mayOperate(ops Operations, action string) bool {
@@ -47,7 +47,7 @@ func (c *call) getCallerIdentity() *result {
 	}
 	if c.caller.Rights != nil {
 		r := c.policyRequest("iam", nil, c.caller.Principal, nil)
-		if r.Action, r.ARN = "ListAccessKeys", out.Arn; !c.caller.claims.isSession() && c.ownDecision(r) == policy.Allow {
+		if r.Action, r.ARN = "ListAccessKeys", out.Arn; !c.caller.claims.isSession() && c.ownDecision(r) == accesspolicy.Allow {
 			out.Actions = append(out.Actions, r.Action)
 		}
 	}

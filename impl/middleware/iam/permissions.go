@@ -6,9 +6,9 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/client/info"
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/iamapi"
 )
 
 // maxForecasts limits the actions that one GetPermissions asks about.
@@ -27,14 +27,14 @@ func (c *call) getPermissions() (*result, error) {
 		return out, nil
 	}
 	p := c.caller.Principal
-	r := policy.Request{ARN: resource, Prefix: c.params.Get("Prefix") == "true", Principal: p, Steps: new(atomic.Int64), Value: func(key string) ([]string, error) {
-		if values, ok, err := policy.ClientValue(key, p, c.req, c.host.Clock.Now()); ok {
+	r := accesspolicy.Request{ARN: resource, Prefix: c.params.Get("Prefix") == "true", Principal: p, Steps: new(atomic.Int64), Value: func(key string) ([]string, error) {
+		if values, ok, err := accesspolicy.ClientValue(key, p, c.req, c.host.Clock.Now()); ok {
 			return values, err
 		}
-		return nil, policy.ErrUnknown
+		return nil, accesspolicy.ErrUnknown
 	}}
 	out.Locations = c.caller.Rights.Locations(r)
-	var bucketPolicy *policy.Policy
+	var bucketPolicy *accesspolicy.Policy
 	if m := s3Resource.FindStringSubmatch(resource); m != nil {
 		have := info.Container(c.ctx, c.proxy, c.req, c.caller.Account, m[1])
 		if have.Status >= http.StatusInternalServerError {

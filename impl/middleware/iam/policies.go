@@ -6,16 +6,16 @@ import (
 	"slices"
 
 	"apus/impl/middleware/iam/directory"
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
 )
 
 // record is a record with its policies parsed. It is immutable.
 type record struct {
 	*directory.Record
 	// policies holds the inline policies of a user, group or role, or the document of a managed policy.
-	policies []*policy.Policy
+	policies []*accesspolicy.Policy
 	// principal is that of a user or role.
-	principal policy.Principal
+	principal accesspolicy.Principal
 }
 
 // parse returns the parsed form of a record, and an estimate of its memory. A policy that cannot be parsed denies everything.
@@ -23,9 +23,9 @@ func parse(r *directory.Record) (_ *record, bytes int) {
 	const recordBytes, perCharacter = 768, 8
 	out := &record{Record: r}
 	add := func(name, text string) {
-		p, err := policy.ParseIdentity([]byte(text), "the policy "+name)
+		p, err := accesspolicy.ParseIdentity([]byte(text), "the policy "+name)
 		if err != nil {
-			p = policy.DenyAll()
+			p = accesspolicy.DenyAll()
 		}
 		out.policies, bytes = append(out.policies, p), bytes+len(text)
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"apus/impl/client/backend"
-	"apus/impl/client/iamapi"
 	"apus/impl/lib/panics"
+	"apus/impl/s3/iamapi"
 	"apus/impl/storage/health"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"apus/impl/assert"
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam/directory"
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/iamapi"
 )
 
 // This file has the actions on roles, and STS.
@@ -29,7 +29,7 @@ const (
 // trust returns a trust policy, and the IDs that its principals have now.
 func (c *call) trust(param string) (text string, ids []string, err error) {
 	text = c.params.Get(param)
-	p, err := policy.ParseTrust([]byte(text))
+	p, err := accesspolicy.ParseTrust([]byte(text))
 	if err != nil {
 		return "", nil, malformed(err)
 	}
@@ -86,7 +86,7 @@ func (c *call) denied(who string) error {
 }
 
 // findRole makes the role in the parameter RoleArn the target, if it and its account are active, and returns its trust policy.
-func (c *call) findRole(ownAccount string) (*policy.Policy, error) {
+func (c *call) findRole(ownAccount string) (*accesspolicy.Policy, error) {
 	arn, ok := iamapi.ParseARN(c.params.Get("RoleArn"))
 	account := c.swiftAccount(arn.Account, ownAccount)
 	if !ok || arn.Kind != string(directory.Role) || !validName.MatchString(arn.Base()) || !validAccount.MatchString(account) {
@@ -102,7 +102,7 @@ func (c *call) findRole(ownAccount string) (*policy.Policy, error) {
 		return nil, err
 	}
 	c.account, c.target = a.Record, role.Record
-	trust, err := policy.ParseTrust([]byte(role.Document))
+	trust, err := accesspolicy.ParseTrust([]byte(role.Document))
 	if err == nil {
 		trust.Bind(role.Trusted)
 	}
@@ -161,7 +161,7 @@ func (c *call) beginOwnSession(claims claims) (*result, error) {
 	}
 	r := c.requestToAssume()
 	for _, arn := range [...]string{"*", cmp.Or(c.params.Get("RoleArn"), "*")} {
-		if r.ARN = arn; c.action == "AssumeRole" && c.ownDecision(r) == policy.Deny {
+		if r.ARN = arn; c.action == "AssumeRole" && c.ownDecision(r) == accesspolicy.Deny {
 			return nil, iamapi.Errorf("AccessDenied", "%s", c.caller.Denial(r))
 		}
 	}
@@ -184,7 +184,7 @@ func (c *call) beginOwnSession(claims claims) (*result, error) {
 	return c.beginSession(claims, maxOwnSession)
 }
 
-func (c *call) requestToAssume() *policy.Request {
+func (c *call) requestToAssume() *accesspolicy.Request {
 	values := map[string][]string{"sts:externalid": c.params["ExternalId"], "sts:rolesessionname": c.params["RoleSessionName"]}
 	return c.policyRequest("sts", c.target, c.caller.Principal, values)
 }
@@ -198,21 +198,21 @@ func (c *call) deniedTags(who string) error {
 
 // mayAssume reports whether the trust policy names the caller for an action. If it names only the caller's account, or if that is not the role's,
 // the caller's own policies must allow it too.
-func (c *call) mayAssume(trust *policy.Policy, action string) bool {
+func (c *call) mayAssume(trust *accesspolicy.Policy, action string) bool {
 	r := c.requestToAssume()
 	r.Action = action
 	own := c.ownDecision(r)
 	named, _ := trust.Decide(r) // an error denies
-	r.Principal = policy.Principal{Accounts: r.Principal.Accounts, Tags: r.Principal.Tags}
+	r.Principal = accesspolicy.Principal{Accounts: r.Principal.Accounts, Tags: r.Principal.Tags}
 	byAccount, _ := trust.Decide(r)
 	configured := c.caller.Rights == nil // the name of its account is one of its own
 	switch {
-	case named == policy.Deny || own == policy.Deny:
+	case named == accesspolicy.Deny || own == accesspolicy.Deny:
 		return false
-	case own == policy.Allow:
-		return named == policy.Allow || byAccount == policy.Allow && (configured || slices.Contains(c.target.Trusted, accountID(c.caller.Account, c.caller.epoch)))
+	case own == accesspolicy.Allow:
+		return named == accesspolicy.Allow || byAccount == accesspolicy.Allow && (configured || slices.Contains(c.target.Trusted, accountID(c.caller.Account, c.caller.epoch)))
 	}
-	return named == policy.Allow && c.target.Account == c.caller.Account && (!configured || byAccount != policy.Allow)
+	return named == accesspolicy.Allow && c.target.Account == c.caller.Account && (!configured || byAccount != accesspolicy.Allow)
 }
 
 var validSession = regexp.MustCompile(`^[\w+=,.@-]{1,64}$`)

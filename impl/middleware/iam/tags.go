@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam/directory"
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/iamapi"
 )
 
 // This file has the tags of records and sessions. Their keys are case-insensitive, as the condition keys that name them are.
@@ -69,7 +69,7 @@ func checkTags(tags []iamapi.Tag) error {
 }
 
 func withoutTag(tags []iamapi.Tag, key string) []iamapi.Tag {
-	return slices.DeleteFunc(slices.Clone(tags), func(t iamapi.Tag) bool { return policy.SameTagKey(t.Key, key) })
+	return slices.DeleteFunc(slices.Clone(tags), func(t iamapi.Tag) bool { return accesspolicy.SameTagKey(t.Key, key) })
 }
 
 // withTags returns tags with some added or replaced.
@@ -83,12 +83,12 @@ func withTags(tags, more []iamapi.Tag) []iamapi.Tag {
 // tagValue returns the values of a condition key for the tags of the request, or of the record that it is about, which may be nil.
 func (c *call) tagValue(key string, on *directory.Record) []string {
 	switch prefix, name, _ := strings.Cut(key, "/"); {
-	case key == policy.TagKeys:
+	case key == accesspolicy.TagKeys:
 		return c.tagKeys
-	case prefix+"/" == policy.RequestedTag:
-		return policy.TagValue(c.tags, name)
-	case policy.IsResourceTag(key) && on != nil:
-		return policy.TagValue(on.Tags, name)
+	case prefix+"/" == accesspolicy.RequestedTag:
+		return accesspolicy.TagValue(c.tags, name)
+	case accesspolicy.IsResourceTag(key) && on != nil:
+		return accesspolicy.TagValue(on.Tags, name)
 	}
 	return nil
 }

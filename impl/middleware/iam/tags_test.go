@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 var ownDirectory = document(statement("Allow", "s3:GetObject", "data/${aws:PrincipalTag/dir}/*"))

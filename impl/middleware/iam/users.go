@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam/directory"
+	"apus/impl/s3/iamapi"
 )
 
 func (c *call) createUser() (*result, error) {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam/directory"
+	"apus/impl/s3/iamapi"
 )
 
 // This file has the actions on the versions of a managed policy. Its record has the default version where earlier releases read it.

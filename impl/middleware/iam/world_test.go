@@ -20,8 +20,8 @@ import (
 
 	"apus/cmd/aio"
 	"apus/cmd/aio/aiotest"
-	"apus/impl/client/iamapi"
 	"apus/impl/host/real"
+	"apus/impl/s3/iamapi"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -9,9 +9,9 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/lib/panics"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/object/collector"
 	"apus/impl/queue/multipart"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"

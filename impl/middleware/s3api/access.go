@@ -9,9 +9,9 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/access"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/middleware/s3api/tags"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/s3err"
+	"apus/impl/s3/tags"
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
 )
@@ -28,7 +28,7 @@ type authorizer struct {
 	config *bucketConfig
 	acls   *aclStore
 
-	rules         *policy.Policy // the bucket policy together with the client's own; nil if there are none
+	rules         *accesspolicy.Policy // the bucket policy together with the client's own; nil if there are none
 	effects       []effect.Effect
 	byPolicy      bool          // a policy has allowed them
 	newBucket     bool          // the operation needs no existing bucket, so no bucket policy can allow it

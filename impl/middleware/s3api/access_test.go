@@ -12,8 +12,8 @@ import (
 	"apus/impl/config"
 	"apus/impl/middleware"
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/tempauth"
+	"apus/impl/s3/accesspolicy"
 	"apus/impl/web"
 )
 
@@ -94,7 +94,7 @@ func TestPolicyDocument(t *testing.T) {
 		const path = "/bucket?policy"
 		w.fails("NoSuchBucketPolicy", "GET", path, "")
 		w.fails("NoSuchBucket", "PUT", "/other?policy", `{"Statement":{"Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}}`)
-		long := `{"Statement": ` + rule("Allow", "GetObject") + strings.Repeat(" ", policy.MaxSize-300) + "}"
+		long := `{"Statement": ` + rule("Allow", "GetObject") + strings.Repeat(" ", accesspolicy.MaxSize-300) + "}"
 		w.ok("PUT", path, long)
 		if got := w.ok("GET", path, "").Body; got != long {
 			t.Errorf("%q is not what was stored", got)
@@ -417,7 +417,7 @@ func TestActions(t *testing.T) {
 					continue
 				}
 				text := `{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:` + name + `","Resource":"*"}}`
-				if _, err := policy.Parse([]byte(text), "b"); err != nil || name == "" || name == eachKey {
+				if _, err := accesspolicy.Parse([]byte(text), "b"); err != nil || name == "" || name == eachKey {
 					t.Errorf("%s of %s, with key %q: %q %v", method, r.name, key, name, err)
 				}
 			}

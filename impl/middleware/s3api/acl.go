@@ -5,9 +5,9 @@ import (
 	"net/url"
 
 	"apus/impl/middleware/access"
-	"apus/impl/middleware/s3api/document"
-	"apus/impl/middleware/s3api/grants"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/document"
+	"apus/impl/s3/grants"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift/acl"
 	"apus/impl/web"
 )

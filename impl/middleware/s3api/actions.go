@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"apus/impl/middleware/access"
-	"apus/impl/middleware/s3api/chunks"
+	"apus/impl/s3/chunks"
 	"apus/impl/swift/effect"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"apus/impl/config"
-	"apus/impl/middleware/s3api/payload"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/payload"
+	"apus/impl/s3/s3err"
 	"apus/impl/web"
 )
 

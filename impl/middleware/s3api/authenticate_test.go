@@ -12,8 +12,8 @@ import (
 	"apus/impl/host"
 	"apus/impl/middleware"
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/signature/signtest"
 	"apus/impl/middleware/tempauth"
+	"apus/impl/s3/signature/signtest"
 	"apus/impl/web"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

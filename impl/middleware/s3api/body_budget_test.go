@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/policy"
+	"apus/impl/s3/accesspolicy"
 )
 
 // The budgets hold for the code that is shipped. With the race detector, the compiler removes fewer
@@ -56,7 +56,7 @@ func TestHostileDocumentsAreCheap(t *testing.T) {
 	filtertest.TrackBodies(t)
 	w, id := signedWorld(t, "s3_acl = yes")
 	for _, op := range bodyOperations(id) {
-		if op.root == "" && op.size != policy.MaxSize { // data, which is not parsed
+		if op.root == "" && op.size != accesspolicy.MaxSize { // data, which is not parsed
 			continue
 		}
 		for name, body := range op.hostileBodies() {

@@ -17,8 +17,8 @@ import (
 	"apus/impl/config"
 	"apus/impl/middleware"
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/policy"
 	"apus/impl/middleware/tempauth"
+	"apus/impl/s3/accesspolicy"
 	"apus/impl/web"
 )
 
@@ -50,7 +50,7 @@ func bodyOperations(uploadID string) []bodyOperation {
 		{"PUT", "/bucket/o?legal-hold", "LegalHold", "Rule", maxSettings},
 		{"PUT", "/bucket?object-lock", "ObjectLockConfiguration", "Rule", maxSettings},
 		{"PUT", "/bucket?logging", "BucketLoggingStatus", "Grant", maxSettings},
-		{"PUT", "/bucket?policy", "", "", policy.MaxSize},
+		{"PUT", "/bucket?policy", "", "", accesspolicy.MaxSize},
 		{"PUT", "/bucket/o", "", "", 1 << 20},
 		{"PUT", "/bucket/up?partNumber=1&uploadId=" + url.QueryEscape(uploadID), "", "", 1 << 20},
 		{"POST", "/bucket/o?uploads", "", "", 1 << 20},

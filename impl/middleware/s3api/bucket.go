@@ -8,11 +8,11 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/document"
-	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/middleware/s3api/signature"
-	"apus/impl/middleware/s3api/tags"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/document"
+	"apus/impl/s3/s3err"
+	"apus/impl/s3/signature"
+	"apus/impl/s3/tags"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/lock"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/lock"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"apus/impl/middleware/access"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/imports"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift/acl"
-	"apus/impl/swift/imports"
 	"apus/impl/web"
 )
 
@@ -47,14 +47,14 @@ func (h *policyHandler) putBucketPolicy() (*web.Response, error) {
 	if err := h.auth.requireBucketAdmin(); err != nil {
 		return nil, err
 	}
-	text, err := c.readDocument(policy.MaxSize)
+	text, err := c.readDocument(accesspolicy.MaxSize)
 	if hasErrorCode(err, s3err.MalformedXML) {
-		return nil, s3err.MalformedPolicy.WithMessage("Policies must not be larger than %d bytes", policy.MaxSize)
+		return nil, s3err.MalformedPolicy.WithMessage("Policies must not be larger than %d bytes", accesspolicy.MaxSize)
 	}
 	if err != nil {
 		return nil, err
 	}
-	rules, err := policy.Parse(text, c.bucket)
+	rules, err := accesspolicy.Parse(text, c.bucket)
 	if err != nil {
 		return nil, err
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

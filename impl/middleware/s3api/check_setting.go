@@ -3,14 +3,14 @@ package s3api
 import (
 	"strings"
 
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/cors"
-	"apus/impl/middleware/s3api/lifecycle"
-	"apus/impl/middleware/s3api/lock"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/middleware/s3api/tags"
-	"apus/impl/swift/notification"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/cors"
+	"apus/impl/s3/lifecycle"
+	"apus/impl/s3/lock"
+	"apus/impl/s3/notification"
+	"apus/impl/s3/s3err"
+	"apus/impl/s3/tags"
 )
 
 // This file lets a client find the errors in several settings before it stores the first.
@@ -23,7 +23,7 @@ func CheckSetting(bucket, subresource string, text []byte) (err error) {
 	var parsed any
 	switch subresource {
 	case "policy":
-		_, err = policy.Parse(text, bucket)
+		_, err = accesspolicy.Parse(text, bucket)
 	case "tagging":
 		_, err = tags.Parse(text, tags.MaxPerBucket)
 	case "object-lock":

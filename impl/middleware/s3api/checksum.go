@@ -10,8 +10,8 @@ import (
 	"apus/impl/config"
 	"apus/impl/lib/atrest"
 	"apus/impl/middleware/heartbeat"
-	"apus/impl/middleware/s3api/payload"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/payload"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

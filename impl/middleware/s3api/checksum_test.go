@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/payload"
-	"apus/impl/middleware/s3api/signature/signtest"
+	"apus/impl/s3/payload"
+	"apus/impl/s3/signature/signtest"
 	"apus/impl/web"
 )
 

@@ -10,11 +10,11 @@ import (
 	"apus/impl/assert"
 	"apus/impl/lib/atrest"
 	"apus/impl/lib/quorum"
-	"apus/impl/middleware/s3api/lock"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/object/collector"
 	"apus/impl/queue/multipart"
+	"apus/impl/s3/lock"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

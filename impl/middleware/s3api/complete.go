@@ -16,12 +16,12 @@ import (
 
 	"apus/impl/assert"
 	"apus/impl/host"
-	"apus/impl/middleware/s3api/document"
-	"apus/impl/middleware/s3api/lock"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
+	"apus/impl/s3/document"
+	"apus/impl/s3/lock"
+	"apus/impl/s3/notification"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 

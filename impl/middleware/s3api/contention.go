@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"apus/impl/host"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 )
 
 // A writer that loses a compare-and-swap reads the key and tries again at once. With n of them, each success would cost n

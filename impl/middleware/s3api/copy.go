@@ -11,13 +11,13 @@ import (
 	"apus/impl/config"
 	"apus/impl/middleware/access"
 	"apus/impl/middleware/copy"
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/payload"
-	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/middleware/s3api/tags"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/notification"
+	"apus/impl/s3/payload"
+	"apus/impl/s3/s3err"
+	"apus/impl/s3/tags"
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
-	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"strings"
 
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/cors"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/cors"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"apus/impl/client/info"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/archive"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

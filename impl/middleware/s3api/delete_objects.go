@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"apus/impl/middleware/heartbeat"
-	"apus/impl/middleware/s3api/document"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/document"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

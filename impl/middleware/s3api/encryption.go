@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"apus/impl/lib/atrest"
-	"apus/impl/middleware/s3api/document"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/document"
+	"apus/impl/s3/s3err"
 	"apus/impl/web"
 )
 

@@ -5,10 +5,10 @@ import (
 
 	"apus/impl/middleware/access"
 	"apus/impl/middleware/iam"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/imports"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift/effect"
-	"apus/impl/swift/imports"
 )
 
 // decide decides about effects of the operation. acl returns the error with which the ACLs refuse them.
@@ -71,7 +71,7 @@ func (a *authorizer) settingsOf(bucket string) (access.Bucket, error) {
 }
 
 // rulesFor returns the policies that apply to the client in a bucket, or nil if there are none.
-func (a *authorizer) rulesFor(bucket string) (*policy.Policy, error) {
+func (a *authorizer) rulesFor(bucket string) (*accesspolicy.Policy, error) {
 	settings, err := a.settingsOf(bucket)
 	if rights := a.call.identity().Rights; rights != nil {
 		return settings.Policy.For(rights), err

@@ -9,7 +9,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/access"
-	"apus/impl/middleware/s3api/grants"
+	"apus/impl/s3/grants"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

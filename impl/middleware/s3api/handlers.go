@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"net/http"
 
-	"apus/impl/middleware/s3api/payload"
-	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/middleware/s3api/signature"
+	"apus/impl/s3/payload"
+	"apus/impl/s3/s3err"
+	"apus/impl/s3/signature"
 	"apus/impl/web"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"apus/impl/middleware/s3api/payload"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/payload"
+	"apus/impl/s3/s3err"
 	"apus/impl/web"
 )
 

@@ -3,7 +3,7 @@ package s3api
 import (
 	"strings"
 
-	"apus/impl/middleware/s3api/payload"
+	"apus/impl/s3/payload"
 	"apus/impl/web"
 	"apus/impl/web/http1"
 )

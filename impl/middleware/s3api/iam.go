@@ -5,10 +5,10 @@ import (
 	"io"
 	"net/url"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/middleware/iam"
-	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/middleware/s3api/signature"
+	"apus/impl/s3/iamapi"
+	"apus/impl/s3/s3err"
+	"apus/impl/s3/signature"
 	"apus/impl/web"
 )
 

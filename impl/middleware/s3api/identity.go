@@ -6,7 +6,7 @@ import (
 
 	"apus/impl/middleware/access"
 	"apus/impl/middleware/iam"
-	"apus/impl/middleware/s3api/grants"
+	"apus/impl/s3/grants"
 	"apus/impl/swift/effect"
 	"apus/impl/web"
 )

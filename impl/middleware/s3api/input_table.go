@@ -3,8 +3,8 @@ package s3api
 import (
 	"slices"
 
-	"apus/impl/swift/imports"
-	"apus/impl/swift/replication"
+	"apus/impl/s3/imports"
+	"apus/impl/s3/replication"
 )
 
 // This file declares the parameters and headers that each operation accepts; inputs.go refuses the rest, and package document

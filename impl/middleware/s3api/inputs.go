@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web/http1"
 )

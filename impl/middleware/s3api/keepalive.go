@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"apus/impl/lib/panics"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 	"apus/impl/web"
 )
 

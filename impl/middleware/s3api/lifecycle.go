@@ -7,11 +7,11 @@ import (
 	"net/url"
 	"time"
 
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/lifecycle"
-	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/middleware/s3api/tags"
 	"apus/impl/queue/registry"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/lifecycle"
+	"apus/impl/s3/s3err"
+	"apus/impl/s3/tags"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"apus/impl/config"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/archive"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

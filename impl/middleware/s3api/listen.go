@@ -12,9 +12,9 @@ import (
 	"apus/impl/host"
 	"apus/impl/middleware/events"
 	"apus/impl/middleware/iam"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/notification"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"apus/impl/middleware/s3api/signature"
+	"apus/impl/s3/signature"
 	"apus/impl/swift/effect"
 	"apus/impl/web"
 )

@@ -3,7 +3,7 @@ package s3api
 import (
 	"strings"
 
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 	"apus/impl/web"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"

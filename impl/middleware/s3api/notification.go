@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"apus/impl/middleware/events"
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/document"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/document"
+	"apus/impl/s3/notification"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 

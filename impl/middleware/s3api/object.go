@@ -9,7 +9,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/config"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

@@ -10,8 +10,8 @@ import (
 	"apus/impl/client/metaupdate"
 	"apus/impl/middleware/copy"
 	"apus/impl/middleware/events"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )

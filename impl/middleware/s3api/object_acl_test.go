@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/lock"
 	"apus/impl/middleware/versionedwrites/versioning"
+	"apus/impl/s3/lock"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

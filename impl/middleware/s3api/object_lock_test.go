@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/lock"
+	"apus/impl/s3/lock"
 	"apus/impl/web"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/lock"
+	"apus/impl/s3/lock"
 	"apus/impl/web"
 )
 

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"net/http"
 
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/imports"
+	"apus/impl/s3/replication"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
-	"apus/impl/swift/imports"
-	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 

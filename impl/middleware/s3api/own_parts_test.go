@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"apus/impl/middleware/s3api/lock"
+	"apus/impl/s3/lock"
 )
 
 // A copy is not a multipart object, even if its content looks like a manifest.

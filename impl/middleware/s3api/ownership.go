@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"apus/impl/client/info"
-	"apus/impl/middleware/s3api/document"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/document"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift/acl"
 	"apus/impl/web"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 )
 

@@ -2,8 +2,8 @@ package s3api
 
 import (
 	"apus/impl/lib/parsecache"
-	"apus/impl/middleware/s3api/cors"
-	"apus/impl/middleware/s3api/lifecycle"
+	"apus/impl/s3/cors"
+	"apus/impl/s3/lifecycle"
 )
 
 // parsedSettings caches the bucket settings that ordinary object requests consult.

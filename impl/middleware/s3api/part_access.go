@@ -8,7 +8,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/access"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/swift/acl"
 	"apus/impl/swift/objectlock"

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/middleware/s3api/payload"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
+	"apus/impl/s3/payload"
+	"apus/impl/s3/s3err"
 	"apus/impl/web"
 )
 

@@ -11,12 +11,12 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/access"
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/document"
-	"apus/impl/middleware/s3api/lock"
-	"apus/impl/middleware/s3api/policy"
-	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/middleware/s3api/tags"
+	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/document"
+	"apus/impl/s3/lock"
+	"apus/impl/s3/s3err"
+	"apus/impl/s3/tags"
 	"apus/impl/swift/effect"
 )
 
@@ -63,7 +63,7 @@ func (q *conditionContext) value(key string) ([]string, error) {
 	if strings.HasPrefix(key, "s3:x-amz-") {
 		return nonEmpty(q.call.header.Get(strings.TrimPrefix(key, "s3:"))), nil // operations ignore an empty one
 	}
-	if values, ok, err := policy.ClientValue(key, q.call.identity().Principal, q.call.client, q.call.clock.Now()); ok {
+	if values, ok, err := accesspolicy.ClientValue(key, q.call.identity().Principal, q.call.client, q.call.clock.Now()); ok {
 		return values, err
 	}
 	return q.call.signatureValue(key), nil
@@ -146,7 +146,7 @@ func (q *conditionContext) existingTags() (tags.List, error) {
 	if head, err := reader.headVersion(target.key, withoutSegments(target.versionQuery())); err == nil {
 		stored = chunks.Join(head.Header, objectTags)
 	} else if hasErrorCode(err, s3err.AccessDenied) { // a symlink leads to an object that the client may not read
-		return nil, policy.ErrUnknown
+		return nil, accesspolicy.ErrUnknown
 	} else if !hasErrorCode(err, s3err.NoSuchKey) {
 		return nil, err
 	}

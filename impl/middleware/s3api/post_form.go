@@ -11,14 +11,14 @@ import (
 	"strconv"
 	"strings"
 
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/form"
-	"apus/impl/middleware/s3api/payload"
-	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/middleware/s3api/signature"
-	"apus/impl/middleware/s3api/tags"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/form"
+	"apus/impl/s3/notification"
+	"apus/impl/s3/payload"
+	"apus/impl/s3/s3err"
+	"apus/impl/s3/signature"
+	"apus/impl/s3/tags"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 	"apus/impl/web"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"apus/impl/config"
-	"apus/impl/middleware/s3api/cors"
-	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/middleware/s3api/signature"
+	"apus/impl/s3/cors"
+	"apus/impl/s3/s3err"
+	"apus/impl/s3/signature"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

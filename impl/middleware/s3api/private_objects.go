@@ -4,9 +4,9 @@ import (
 	"net/http"
 
 	"apus/impl/middleware/access"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
-	"apus/impl/swift/replication"
 )
 
 // Swift has no ACLs for objects. An object that S3 has made private has a mark instead, which keeps its container's

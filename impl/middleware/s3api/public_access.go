@@ -10,9 +10,9 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/access"
-	"apus/impl/middleware/s3api/document"
-	"apus/impl/middleware/s3api/grants"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/document"
+	"apus/impl/s3/grants"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/swift/acl"
 	"apus/impl/web"

@@ -12,10 +12,10 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/middleware/events"
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/replication"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
-	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 

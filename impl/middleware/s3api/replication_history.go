@@ -6,9 +6,9 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/access"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/replication"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
-	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
-	"apus/impl/middleware/s3api/document"
-	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/middleware/s3api/tags"
-	"apus/impl/swift/replication"
+	"apus/impl/s3/document"
+	"apus/impl/s3/replication"
+	"apus/impl/s3/s3err"
+	"apus/impl/s3/tags"
 )
 
 // This file converts a replication configuration from and to XML.

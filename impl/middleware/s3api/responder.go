@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
+	"apus/impl/s3/s3err"
 	"apus/impl/web"
 )
 

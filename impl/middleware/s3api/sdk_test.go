@@ -20,9 +20,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/document"
-	"apus/impl/middleware/s3api/payload"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/document"
+	"apus/impl/s3/payload"
+	"apus/impl/s3/s3err"
 )
 
 // TestSDK fails if Amazon's SDK for Go can send an operation, a parameter, a header or an XML element about which

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 	"apus/impl/web"
 )
 

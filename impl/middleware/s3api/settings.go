@@ -9,8 +9,8 @@ import (
 
 	"apus/impl/config"
 	"apus/impl/middleware"
-	"apus/impl/middleware/s3api/cors"
-	"apus/impl/middleware/s3api/signature"
+	"apus/impl/s3/cors"
+	"apus/impl/s3/signature"
 )
 
 // settings holds the filter's options, which have Swift's names and defaults.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"net/http"
 
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 	"apus/impl/web"
 )
 

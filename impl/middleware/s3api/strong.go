@@ -8,8 +8,8 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/lib/quorum"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/decision"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 )
 

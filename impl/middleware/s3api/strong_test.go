@@ -10,8 +10,8 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/policy"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

@@ -8,8 +8,8 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

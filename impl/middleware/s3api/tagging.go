@@ -7,11 +7,11 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/events"
-	"apus/impl/middleware/s3api/chunks"
-	"apus/impl/middleware/s3api/s3err"
-	"apus/impl/middleware/s3api/tags"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/notification"
+	"apus/impl/s3/s3err"
+	"apus/impl/s3/tags"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 	"apus/impl/web"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/payload"
+	"apus/impl/s3/payload"
 	"apus/impl/web"
 )
 

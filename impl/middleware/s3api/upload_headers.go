@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"apus/impl/middleware/access"
-	"apus/impl/middleware/s3api/s3err"
+	"apus/impl/s3/s3err"
 	"apus/impl/web"
 )
 

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strconv"
 
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/queue/multipart"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/signature"
+	"apus/impl/s3/signature"
 	"apus/impl/web"
 )
 

@@ -8,11 +8,11 @@ import (
 	"strconv"
 
 	"apus/impl/config"
-	"apus/impl/middleware/s3api/document"
-	"apus/impl/middleware/s3api/s3err"
 	"apus/impl/middleware/versionedwrites/versioning"
+	"apus/impl/s3/document"
+	"apus/impl/s3/replication"
+	"apus/impl/s3/s3err"
 	"apus/impl/swift"
-	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 

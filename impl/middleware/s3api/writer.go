@@ -3,7 +3,7 @@ package s3api
 import (
 	"net/http"
 
-	"apus/impl/middleware/s3api/payload"
+	"apus/impl/s3/payload"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

@@ -39,11 +39,11 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"apus/impl/client/iamapi"
 	"apus/impl/client/keystone"
 	"apus/impl/config"
 	"apus/impl/middleware"
 	"apus/impl/middleware/authtoken/identity"
+	"apus/impl/s3/iamapi"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

@@ -14,7 +14,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api/signature/signtest"
+	"apus/impl/s3/signature/signtest"
 	"apus/impl/tools/layout"
 	"apus/sim/trial"
 )

@@ -10,8 +10,8 @@ import (
 	"apus/impl/client/internalclient"
 	"apus/impl/lib/quorum"
 	"apus/impl/rare"
+	"apus/impl/s3/notification"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 )
 
 var (

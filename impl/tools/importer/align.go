@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"apus/impl/client/s3"
+	"apus/impl/s3/imports"
 	"apus/impl/swift"
-	"apus/impl/swift/imports"
 )
 
 // This file decides how to make the versions of a key equal. It does no I/O.

@@ -16,7 +16,7 @@ import (
 
 	"apus/impl/client/s3"
 	"apus/impl/lib/keylock"
-	"apus/impl/swift/imports"
+	"apus/impl/s3/imports"
 )
 
 // Config describes the import of one bucket.

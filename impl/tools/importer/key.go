@@ -12,8 +12,8 @@ import (
 
 	"apus/impl/client/copier"
 	"apus/impl/client/s3"
+	"apus/impl/s3/imports"
 	"apus/impl/swift"
-	"apus/impl/swift/imports"
 )
 
 // difference is how a comparison has found a key to differ.

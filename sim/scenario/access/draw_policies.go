@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 var (

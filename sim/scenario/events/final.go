@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/s3/notification"
 	"apus/impl/swift"
-	"apus/impl/swift/notification"
 	ref "apus/sim/reference"
 )
 

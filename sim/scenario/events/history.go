@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"apus/impl/swift/notification"
+	"apus/impl/s3/notification"
 	ref "apus/sim/reference"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"apus/impl/host"
-	"apus/impl/swift/notification"
+	"apus/impl/s3/notification"
 )
 
 // Fault is how a webhook fails. The zero value is none.

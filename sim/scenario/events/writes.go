@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"apus/impl/swift/notification"
+	"apus/impl/s3/notification"
 	ref "apus/sim/reference"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"apus/conformance/s3"
 	"apus/conformance/target"
-	"apus/impl/client/iamapi"
 	"apus/impl/host"
+	"apus/impl/s3/iamapi"
 	"apus/sim/cluster"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/replication"
 	"apus/sim/driver"
 	ref "apus/sim/reference"
 )

@@ -27,7 +27,7 @@ import (
 	"strings"
 	"time"
 
-	"apus/impl/client/iamapi"
+	"apus/impl/s3/iamapi"
 )
 
 // Kind is the type of a record, as ARNs spell it.

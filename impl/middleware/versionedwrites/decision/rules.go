@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"apus/impl/client/metaupdate"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
-	"apus/impl/swift/replication"
 )
 
 // put makes the staged version current. It keeps its place if it can, and is copied if another write has overtaken it,

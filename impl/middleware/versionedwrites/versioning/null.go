@@ -12,9 +12,9 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/host"
 	"apus/impl/middleware/versionedwrites/archive"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
-	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 

@@ -18,9 +18,9 @@ import (
 	"apus/impl/middleware/versionedwrites/decision"
 	"apus/impl/middleware/versionedwrites/record"
 	"apus/impl/queue/expiry"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
-	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 

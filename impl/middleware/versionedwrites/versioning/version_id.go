@@ -10,8 +10,8 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/versionedwrites/archive"
+	"apus/impl/s3/replication"
 	"apus/impl/swift"
-	"apus/impl/swift/replication"
 	"apus/impl/web"
 )
 

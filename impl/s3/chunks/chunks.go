@@ -1,0 +1,89 @@
+// Package chunks stores the S3 settings of buckets and objects, which can exceed the size limit of a header.
+// A setting is split into the headers name, name-1 and so on.
+package chunks
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"apus/impl/s3/s3err"
+)
+
+const (
+	size = 4000 // Swift's servers accept 8192
+	// Max leaves space for other headers in the 64 KiB that those servers accept
+	// per request. The largest tag set of an object fits.
+	Max = 9
+	// MaxLength is the length of the longest setting.
+	MaxLength = size * Max
+)
+
+// Name returns the name of a setting's i-th header.
+func Name(name string, i int) string {
+	if i == 0 {
+		return name
+	}
+	return name + "-" + strconv.Itoa(i)
+}
+
+// Set stores text in headers, for requests that replace all metadata.
+func Set(h http.Header, name, text string) error {
+	if len(text) > MaxLength {
+		return s3err.NotImplemented.WithMessage("The value is too long to store: it has %d bytes, and the limit is %d.", len(text), MaxLength)
+	}
+	for i := range Max {
+		n := min(len(text), size)
+		if h.Del(Name(name, i)); n > 0 {
+			h.Set(Name(name, i), text[:n])
+		}
+		text = text[n:]
+	}
+	return nil
+}
+
+// Replace is like Set, for requests that change only the headers they
+// carry. Empty headers remove leftover chunks.
+func Replace(h http.Header, name, text string) error {
+	err := Set(h, name, text)
+	for i := range Max {
+		if h.Get(Name(name, i)) == "" {
+			h.Set(Name(name, i), "")
+		}
+	}
+	return err
+}
+
+// Join reassembles the text stored under name.
+func Join(h http.Header, name string) string {
+	if !HasKeyPrefix(h, name) {
+		return ""
+	}
+	text := ""
+	for i := range Max {
+		text += h.Get(Name(name, i))
+	}
+	return text
+}
+
+// JoinSysmeta is like Join, for the sysmeta in cached container info.
+func JoinSysmeta(sysmeta map[string]string, key string) string {
+	if !HasKeyPrefix(sysmeta, key) {
+		return ""
+	}
+	text := ""
+	for i := range Max {
+		text += sysmeta[Name(key, i)]
+	}
+	return text
+}
+
+// HasKeyPrefix reports whether a key of m has a prefix, ignoring case. It is much cheaper than building the name of each chunk of an absent setting.
+func HasKeyPrefix[V any](m map[string]V, prefix string) bool {
+	for key := range m {
+		if len(key) >= len(prefix) && strings.EqualFold(key[:len(prefix)], prefix) {
+			return true
+		}
+	}
+	return false
+}
