@@ -68,7 +68,7 @@ func benchmarks() []entry {
 			name: "ec", summary: "peer with erasure coding, and encoding speed against PyECLib", needs: python, run: peercluster.Benchmark,
 			flags: "--erasure-coding isa_l_rs_vand", shell: `MEASURE=1 ci/interop/run "${GO:-go}" test -count=1 -v -run TestErasureCodeSpeed ./ci/interop`,
 		},
-		{name: "iam", summary: "a GET with a cached IAM key and with a configured one, among 100 and 100,000 users", shell: goTest + `-bench CachedKey -benchtime 10s ./impl/middleware/iam "$@"`},
+		{name: "iam", summary: "a GET with a cached IAM key and with a configured one, among 100 and 100,000 users", shell: goTest + `-bench CachedKey -benchtime 10s ./impl/iam "$@"`},
 		{name: "console", summary: "a console page of a bucket with 100,000 objects and of one with 1,000", shell: goTest + `-bench Browse -benchtime 3s ./impl/console "$@"`},
 		{name: "compare", summary: "the Go benchmarks of the hot paths against those of a commit, which make takes from BASE", shell: `ci/bench/compare "$@"`},
 	}

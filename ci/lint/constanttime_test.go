@@ -15,7 +15,7 @@ func TestSecretsAreComparedInConstantTime(t *testing.T) {
 	for _, c := range []struct{ file, function string }{
 		{"impl/middleware/tempurl/sign/sign.go", "Matches"},
 		{"impl/s3/signature/signature.go", "equal"},
-		{"impl/middleware/iam/caller.go", "sameSecret"},
+		{"impl/iam/caller.go", "sameSecret"},
 		{"impl/middleware/tempauth/users.go", "checkKey"},
 		{"impl/middleware/tempauth/authorize.go", "bySyncKey"},
 		{"impl/middleware/keystoneauth/decide.go", "accessOf"},

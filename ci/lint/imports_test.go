@@ -51,7 +51,7 @@ var allowedInTests = []importRule{
 	{"impl", "impl/daemon", "tests run complete daemons"},
 	{"impl", "impl/tools", "tests generate clusters and check them with the operator's tools"},
 	{"impl/proxy", "impl/middleware/.", "tests build the proxy as a pipeline does, but without filters"},
-	{"impl/proxy", "impl/middleware/versionedwrites/versioning", "this filter and the proxy delete a bucket together"},
+	{"impl/proxy", "impl/versioning", "this filter and the proxy delete a bucket together"},
 	{"impl/proxy", "impl/middleware/symlink", "the versioning filter needs it"},
 	{"impl/db/replicator", "impl/account", "the replicator is tested against real servers"},
 	{"impl/db/replicator", "impl/container", "the replicator is tested against real servers"},

@@ -7,7 +7,7 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/host"
-	"apus/impl/queue/multipart"
+	"apus/impl/multipart"
 	"apus/impl/web"
 )
 

@@ -8,7 +8,7 @@ import (
 	"apus/impl/client/target"
 	"apus/impl/host"
 	"apus/impl/host/real"
-	"apus/impl/middleware/events"
+	"apus/impl/journal"
 )
 
 // Target is a destination of event notifications. A bucket's notification configuration names it as
@@ -29,7 +29,7 @@ func (c *Config) validateTargets() error {
 	seen := map[string]bool{}
 	for _, t := range c.Targets {
 		name := strings.ToLower(t.Name)
-		if !events.IsTargetName(name) {
+		if !journal.IsTargetName(name) {
 			return invalid("Targets", "%q cannot be the name of a target; use 1 to 64 letters, digits and _.- and begin with neither . nor -", t.Name)
 		} else if seen[name] {
 			return invalid("Targets", "target %s is given twice; rename one", name)

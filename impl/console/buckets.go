@@ -10,7 +10,7 @@ import (
 
 	"apus/impl/lib/panics"
 	"apus/impl/middleware/containerquotas"
-	"apus/impl/queue/multipart"
+	"apus/impl/multipart"
 	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )

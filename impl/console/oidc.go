@@ -18,7 +18,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"apus/impl/daemon"
-	"apus/impl/middleware/iam"
+	"apus/impl/iam"
 	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )

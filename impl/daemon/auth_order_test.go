@@ -13,10 +13,10 @@ import (
 	"apus/impl/host"
 	"apus/impl/middleware"
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/versionedwrites/archivetest"
 	"apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/telemetry/metrics"
+	"apus/impl/versioning/archivetest"
 	"apus/impl/web"
 )
 

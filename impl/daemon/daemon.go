@@ -66,7 +66,7 @@ type buildEnv struct {
 	log            *slog.Logger
 	newConnGrace   time.Duration
 	drainTimeout   time.Duration
-	reportsEvents  bool                                                        // the pipeline gets the filter of package events, even without versioned_writes
+	reportsEvents  bool                                                        // the pipeline gets the filter of package journal, even without versioned_writes
 	front, between func(h *host.Host, kind Kind, next web.Handler) web.Handler // may be nil
 	outermost      []web.Filter                                                // see middleware.Env.WrapServer
 	filters        *middleware.Lifecycle                                       // of all the daemon's pipelines

@@ -9,7 +9,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/middleware/all"
-	"apus/impl/object/collector"
+	"apus/impl/multipart/collector"
 	"apus/impl/swift"
 )
 

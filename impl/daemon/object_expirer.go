@@ -9,10 +9,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"apus/impl/client/internalclient"
-	"apus/impl/middleware/versionedwrites/versioning"
-	"apus/impl/object/collector"
+	"apus/impl/multipart/collector"
 	"apus/impl/object/expirer"
 	"apus/impl/telemetry/recon"
+	"apus/impl/versioning"
 )
 
 // lifecycleConf is the pipeline in which the s3api filter applies lifecycle rules. Its

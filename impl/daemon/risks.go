@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"apus/impl/config"
+	"apus/impl/journal"
 	"apus/impl/middleware"
-	"apus/impl/middleware/events"
 	"apus/impl/storage/health"
 )
 
@@ -46,7 +46,7 @@ func (p *buildEnv) risks() (out []string) {
 // describeProxy returns a function that returns the proxy's current value of health.ProxyHeader.
 func (p *buildEnv) describeProxy(port int64) func() string {
 	names, risks := p.kind.Rings(p.swift.Policies), p.risks()
-	notifier := middleware.Provided[*events.Service](p.info)
+	notifier := middleware.Provided[*journal.Service](p.info)
 	return func() string {
 		self := health.Proxy{Rings: map[string]int64{}, Risks: risks, Events: true}
 		for _, r := range notifier.Reports() {

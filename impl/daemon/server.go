@@ -15,10 +15,10 @@ import (
 	"apus/impl/config"
 	"apus/impl/container"
 	"apus/impl/host"
+	"apus/impl/journal"
 	"apus/impl/middleware"
 	"apus/impl/middleware/all"
 	"apus/impl/middleware/apicheck"
-	"apus/impl/middleware/events"
 	"apus/impl/object"
 	"apus/impl/proxy"
 	"apus/impl/storage/health"
@@ -162,7 +162,7 @@ func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, w
 		Lifecycle: p.filters, Risks: p.risks(), WrapServer: func(f web.Filter) { p.outermost = append(p.outermost, f) },
 	}
 	p.info = env.Info
-	env.Info.Provide(events.AdminAccount(p.targetsAccount))
+	env.Info.Provide(journal.AdminAccount(p.targetsAccount))
 	a, err := buildApp(p, last, env.Info)
 	if err != nil {
 		return nil, nil, err
@@ -175,7 +175,7 @@ func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, w
 		env.Voters = a.VoterCache()
 	}
 	if env.Proxy = handler; p.reportsEvents {
-		handler = events.New(env)(handler)
+		handler = journal.New(env)(handler)
 	}
 	handler, err = wrap(p, env, filters, handler)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/middleware/filtertest"
-	"apus/impl/queue/multipart"
+	"apus/impl/multipart"
 	"apus/impl/swift"
 	"apus/impl/web"
 )

@@ -19,8 +19,8 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/symlink"
-	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/swift"
+	"apus/impl/versioning"
 	"apus/impl/web"
 )
 

@@ -24,10 +24,10 @@ const BackendWritten = "X-Backend-Written"
 // BackendVersionLink marks the response to a read that has found the link to a version under its key, and has followed it.
 const BackendVersionLink = "X-Backend-Version-Link"
 
-// BackendEvent names the event notification of a write whose method does not show it; see package events.
+// BackendEvent names the event notification of a write whose method does not show it; see package journal.
 const BackendEvent = "X-Backend-Event"
 
-// EventToken identifies the request that has stored an object in a bucket with notification rules; see package events.
+// EventToken identifies the request that has stored an object in a bucket with notification rules; see package journal.
 const EventToken = "X-Object-Sysmeta-Event-Token"
 
 // BackendHash is the Hasher.Fingerprint of a proxy, in each of its requests. A storage server that has

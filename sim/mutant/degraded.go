@@ -8,15 +8,15 @@ func degradedClusterBugs() []Mutant {
 			Name:     "unreadable-versions-have-no-parts",
 			Bug:      "the collector ignores a failed read of an object's versions, and deletes the parts of a noncurrent version",
 			Scenario: "races", Property: "conformance", Options: map[string]string{"match": "race-complete-versioning"},
-			Edits: []Edit{{"impl/queue/multipart/references.go", "	if err == nil {\n		err = s.current(ctx)\n	}\n", "	err = s.current(ctx)\n"}},
+			Edits: []Edit{{"impl/multipart/references.go", "	if err == nil {\n		err = s.current(ctx)\n	}\n", "	err = s.current(ctx)\n"}},
 		}, {
 			Name:     "tentative-version-committed",
 			Bug:      "a retried conditional completion succeeds because its version exists, although its condition was never evaluated",
 			Scenario: "races", Property: "conformance", Options: map[string]string{"match": "impaired-complete-create", "rounds": "25"},
 			Edits: []Edit{
-				{"impl/queue/multipart/references.go", "!current && h.Get(conditionalMark) != \"\"", "!current && h.Get(conditionalMark) == \"never\""},
-				{"impl/middleware/s3api/commit.go", "refs.Committed && !claimed.Conditional:", "refs.Committed:"},
-				{"impl/queue/multipart/record.go", "r.State == Completed && !r.Unconfirmed &&", "r.State == Completed &&"},
+				{"impl/multipart/references.go", "!current && h.Get(conditionalMark) != \"\"", "!current && h.Get(conditionalMark) == \"never\""},
+				{"impl/s3api/commit.go", "refs.Committed && !claimed.Conditional:", "refs.Committed:"},
+				{"impl/multipart/record.go", "r.State == Completed && !r.Unconfirmed &&", "r.State == Completed &&"},
 			},
 		}, {
 			Name:     "abort-supersedes-commit",
@@ -42,7 +42,7 @@ func degradedClusterBugs() []Mutant {
 			Bug:      "when the current version is deleted and the next one cannot be read, an older one becomes current",
 			Scenario: "races", Property: "conformance", Options: map[string]string{"match": "impaired-delete-two-versions", "rounds": "25"},
 			Edits: []Edit{{
-				"impl/middleware/versionedwrites/versioning/relink.go",
+				"impl/versioning/relink.go",
 				"		case head.Status == http.StatusNotFound: // the listing lags behind\n		case !head.OK():\n			return nil, web.NewResponse(http.StatusServiceUnavailable)\n",
 				"		case !head.OK(): // the listing lags behind\n",
 			}},

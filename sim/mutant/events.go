@@ -2,7 +2,7 @@ package mutant
 
 // eventBugs returns bugs in event notifications, for each of their promises.
 func eventBugs() []Mutant {
-	const dir = "impl/middleware/events/"
+	const dir = "impl/journal/"
 	const write, doubt, sender, courier = dir + "write.go", dir + "doubt.go", dir + "sender.go", dir + "courier.go"
 	const requests, races, alone = "events=on cases=requests consistency=strong", "events=on cases=races consistency=strong", "events=on deployment=single-node"
 	return []Mutant{

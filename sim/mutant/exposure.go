@@ -2,7 +2,7 @@ package mutant
 
 // exposureBugs returns bugs by which the S3 filter reveals data to an unauthorized client.
 func exposureBugs() []Mutant {
-	const dir = "impl/middleware/s3api/"
+	const dir = "impl/s3api/"
 	one := func(name, match, bug string, edit Edit, options ...string) Mutant {
 		m := Mutant{Name: name, Bug: bug, Scenario: "s3", Property: "conformance", Options: map[string]string{"match": match}, Edits: []Edit{edit}}
 		for _, option := range options {

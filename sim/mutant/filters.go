@@ -24,17 +24,17 @@ func filterLeakBugs() []Mutant {
 		leak("directory-index-left-open", "staticweb", "a redirect to a directory leaves the directory's index open",
 			Edit{"impl/middleware/staticweb/site.go", "\t\t\tresp.Abandon() // the body may be large\n", ""}),
 		leak("copied-version-left-open", "versioning", "an object that is copied to create a version is left open (0b60b0bd7)",
-			Edit{"impl/middleware/versionedwrites/archive/archive.go", "	defer from.Abandon()\n", ""}),
+			Edit{"impl/versioning/archive/archive.go", "	defer from.Abandon()\n", ""}),
 		leak("null-version-left-open", "versioning", "a request for the null version leaves the current object open (d14381488)",
-			Edit{"impl/middleware/versionedwrites/versioning/version_id.go", "		resp.Abandon() // the current object is a version\n", ""}),
+			Edit{"impl/versioning/version_id.go", "		resp.Abandon() // the current object is a version\n", ""}),
 		leak("refused-version-left-open", "versioning", "a PUT that fails If-None-Match leaves the current object open",
-			Edit{"impl/middleware/versionedwrites/versioning/archive.go", "		current.Abandon()\n		return cur, false, web.NewResponse(http.StatusPreconditionFailed)\n", "		return cur, false, web.NewResponse(http.StatusPreconditionFailed)\n"}),
+			Edit{"impl/versioning/archive.go", "		current.Abandon()\n		return cur, false, web.NewResponse(http.StatusPreconditionFailed)\n", "		return cur, false, web.NewResponse(http.StatusPreconditionFailed)\n"}),
 		leak("copy-413-left-open", "copy", "a copy that is rejected because the source is too large leaves the source open (#1698207)",
 			Edit{"impl/middleware/copy/task.go", "		// The length is unknown only for a large object with very many segments.\n		src.Abandon()\n", ""}),
 		leak("copy-source-left-open", "copy", "a copy that cannot be written leaves its source open",
 			Edit{"impl/middleware/copy/task.go", "		} else {\n			src.Abandon()\n		}\n", "		}\n"}),
 		foundWith("cases", "mode=calm features=archive", "archived-left-open", "an old version that is restored is left open (0b60b0bd7)", "no leak",
-			Edit{"impl/middleware/versionedwrites/archive/archive.go", "	defer from.Abandon()\n", "	if strings.HasSuffix(p.Container, \"archive\") {\n		defer from.Abandon()\n	}\n"}),
+			Edit{"impl/versioning/archive/archive.go", "	defer from.Abandon()\n", "	if strings.HasSuffix(p.Container, \"archive\") {\n		defer from.Abandon()\n	}\n"}),
 	}
 }
 

@@ -9,6 +9,6 @@ func importBugs() []Mutant {
 		foundWith("cases", hints, "import-keeps-deleted", "an import keeps a key that the source has deleted", "import/differs",
 			Edit{"impl/tools/importer/pass.go", "if !yield(key{name: have[0].Key, destination: have}, nil) {", "if false {"}),
 		foundWith("cases", hints, "import-marker-hides-nothing", "an imported delete marker leaves the earlier version current", "import/differs",
-			Edit{"impl/middleware/versionedwrites/decision/rules.go", "p.add(Effect{Action: Erase, At: tombstone})", "_ = tombstone"}),
+			Edit{"impl/versioning/decision/rules.go", "p.add(Effect{Action: Erase, At: tombstone})", "_ = tombstone"}),
 	}
 }

@@ -2,8 +2,8 @@ package mutant
 
 // replicationBugs returns bugs in bucket replication, for each of its promises.
 func replicationBugs() []Mutant {
-	const dir = "impl/middleware/events/"
-	const progress, attempt, write, order = dir + "progress.go", dir + "attempt.go", dir + "task_write.go", "impl/client/replica/order.go"
+	const dir = "impl/journal/"
+	const progress, attempt, write, order = dir + "progress.go", dir + "attempt.go", dir + "task_write.go", "impl/replicate/replica/order.go"
 	const alone = "replication=on deployment=single-node"
 	return []Mutant{
 		foundWith("cases", alone, "replication-progress-ignores-rows", "the progress is complete up to the present although writes wait", "replication/early",
@@ -25,6 +25,6 @@ func replicationBugs() []Mutant {
 		foundWith("cases", "replication=on cases=races", "replication-lease-stays-out-of-reach", "a proxy that cannot reach the second site keeps its lease, although others can",
 			"replication/differs", Edit{dir + "lane.go", "l.isUnreachable = true", "l.isUnreachable = false"}),
 		foundBy("default", "replication-changes-without-history", "two sites that change the tags or the legal hold of a version overwrite each other", "replication/lost",
-			Edit{"impl/middleware/s3api/replication_history.go", "if !isReplica && !c.recordsChanges(object, bucket) {", "if true {"}),
+			Edit{"impl/s3api/replication_history.go", "if !isReplica && !c.recordsChanges(object, bucket) {", "if true {"}),
 	}
 }

@@ -2,7 +2,7 @@ package mutant
 
 // s3LifecycleBugs returns bugs by which lifecycle rules delete too much or too little.
 func s3LifecycleBugs() []Mutant {
-	const dir = "impl/middleware/s3api/"
+	const dir = "impl/s3api/"
 	return []Mutant{
 		foundWith("lifecycle", "mode=budget consistency=eventual features=lifecycle", "s3-rules-of-one-replica", "a lifecycle rule that was removed while a node was down deletes objects", "model/listing",
 			Edit{dir + "lifecycle_pass.go", "http.MethodHead, p.call.bucket, \"\")\n\tinfo.RequireMajority(r)\n", "http.MethodGet, p.call.bucket, \"\")\n\t_ = info.RequireMajority\n"}),
@@ -25,7 +25,7 @@ func s3LifecycleBugs() []Mutant {
 
 // s3ConcurrencyBugs returns bugs that need two S3 clients using the same key.
 func s3ConcurrencyBugs() []Mutant {
-	const dir = "impl/middleware/s3api/"
+	const dir = "impl/s3api/"
 	oldMetadata := inCases("mode=calm features=tags", "s3-tags-bring-old-metadata", "setting tags gives an object the metadata of the object that it has just replaced",
 		Edit{"impl/client/metaupdate/update.go", "swift.NewTimestamp(at.Ticks()+1, 0)", "swift.NewTimestamp(at.Ticks()+swift.TicksPerSecond, 0)"})
 	oldMetadata.Options = map[string]string{"features": "tags"} // a version is never replaced
@@ -40,6 +40,6 @@ func s3ConcurrencyBugs() []Mutant {
 			Edit{"impl/client/metaupdate/merge.go", "		if !fromRequest(name) {", "		if !fromRequest(name) && !strings.HasSuffix(name, \"Hold\") {"}),
 		oldMetadata,
 		inCases("cases=requests mode=budget features=versioning", "version-without-link", "a client that disconnects after uploading an object leaves a version that is not the current one",
-			Edit{"impl/middleware/versionedwrites/versioning/put.go", "	ctx = context.WithoutCancel(ctx)\n	resp := o.link(", "	resp := o.link("}),
+			Edit{"impl/versioning/put.go", "	ctx = context.WithoutCancel(ctx)\n	resp := o.link(", "	resp := o.link("}),
 	}
 }

@@ -30,10 +30,10 @@ func strongBugs() []Mutant {
 		inCases("mode=calm consistency=strong features=users,versioning", "strong-settings-cached", "a proxy uses the old settings of a bucket after a change was acknowledged",
 			Edit{"impl/client/info/lease.go", "e.age.Elapsed()-arrival.Elapsed(), e.renewal", "(e.age.Elapsed()-arrival.Elapsed())/100, e.renewal"}),
 		inCases("mode=calm consistency=strong features=versioning,conditions", "record-replaced-blindly", "a write to a versioned key commits although another has committed since it read the key",
-			Edit{"impl/middleware/versionedwrites/record/record.go", "		req.Header.Set(swift.BackendIfWritten, base.at.Internal())\n", ""}),
+			Edit{"impl/versioning/record/record.go", "		req.Header.Set(swift.BackendIfWritten, base.at.Internal())\n", ""}),
 		inCases("mode=budget consistency=strong features=versioning,suspension", "record-left-unfinished", "a write to a versioned key does not first finish the one before it",
-			Edit{"impl/middleware/versionedwrites/record/transaction.go", "applied || err != nil {", "applied || err == nil {"}),
+			Edit{"impl/versioning/record/transaction.go", "applied || err != nil {", "applied || err == nil {"}),
 		inCases("mode=calm consistency=strong features=versioning,suspension", "overtaken-upload-keeps-id", "an upload that another write has overtaken is acknowledged, but is not current",
-			Edit{"impl/middleware/versionedwrites/decision/rules.go", " && p.Staged.ID.After(p.cur.Modified) {", " {"}),
+			Edit{"impl/versioning/decision/rules.go", " && p.Staged.ID.After(p.cur.Modified) {", " {"}),
 	}
 }

@@ -1,6 +1,6 @@
 package mutant
 
-const versioningDir = "impl/middleware/versionedwrites/versioning/"
+const versioningDir = "impl/versioning/"
 
 // listOneReplica makes the versioning filter choose versions from the listing of one replica.
 func listOneReplica() Edit {

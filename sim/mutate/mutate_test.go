@@ -13,7 +13,7 @@ import (
 // break all the others.
 func TestCompile(t *testing.T) {
 	packages, err := Linked(t.Context(), "../..")
-	if err != nil || !slices.Contains(packages, "impl/middleware/s3api") || slices.Contains(packages, "impl/host/real") {
+	if err != nil || !slices.Contains(packages, "impl/s3api") || slices.Contains(packages, "impl/host/real") {
 		t.Fatalf("the simulator links %v: %v", packages, err)
 	}
 	s, err := Load(t.Context(), "../..", packages)

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/iam"
+	"apus/impl/journal"
 	"apus/impl/lib/usertext"
-	"apus/impl/middleware/events"
-	"apus/impl/middleware/iam"
 	"apus/impl/s3/accesspolicy"
 	"apus/impl/s3/iamapi"
 	"apus/impl/s3/s3err"
@@ -96,7 +96,7 @@ func requireHidden(e *FileError, from *source, setting string, v Value) {
 var urlWithPassword = regexp.MustCompile(`://[^/@]*:[^/@]*@`)
 
 func (t *Target) check(e *FileError, name string) {
-	if !events.IsTargetName(strings.ToLower(name)) {
+	if !journal.IsTargetName(strings.ToLower(name)) {
 		e.add(t.line, "%.64q cannot be the name of a target; use 1 to 64 letters, digits and _.- and begin with neither . nor -", name)
 	} else if t.URL.text == "" {
 		e.add(t.line, "the target %s needs a url", name)

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"apus/cmd/internal/mc"
-	"apus/impl/middleware/s3api"
+	"apus/impl/s3api"
 )
 
 // This file checks the buckets of a file, without a store.

@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"apus/impl/middleware/events"
+	"apus/impl/journal"
 	"apus/impl/s3/iamapi"
 )
 
@@ -32,7 +32,7 @@ func (s *Store) Export(ctx context.Context, out io.Writer) error {
 		if slices.Equal(t.Accounts, []string{s.who.Account}) {
 			t.Accounts = nil
 		}
-		if t.Limit == events.DefaultLimit {
+		if t.Limit == journal.DefaultLimit {
 			t.Limit = 0
 		}
 	}

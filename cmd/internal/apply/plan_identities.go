@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"apus/impl/middleware/iam"
+	"apus/impl/iam"
 	"apus/impl/s3/accesspolicy"
 	"apus/impl/s3/iamapi"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/middleware/iam"
+	"apus/impl/iam"
 	"apus/impl/s3/iamapi"
 )
 

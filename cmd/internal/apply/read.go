@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"apus/impl/middleware/events"
-	"apus/impl/middleware/iam"
+	"apus/impl/iam"
+	"apus/impl/journal"
 	"apus/impl/s3/iamapi"
 )
 
@@ -72,7 +72,7 @@ func (r *reader) readTargets(_ *File, all bool) error {
 	if !r.managesTargets() {
 		return nil
 	}
-	var reports []events.Report
+	var reports []journal.Report
 	if err := r.iam.Operate(r.ctx, &reports, "ListTargets"); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (r *reader) readTargets(_ *File, all bool) error {
 		r.have.Targets[report.Name] = t
 	}
 	return readSection(r.have.Targets, nil, all, func(name string, t, _ *Target) error {
-		var details events.TargetDetails
+		var details journal.TargetDetails
 		err := r.iam.Operate(r.ctx, &details, "GetTarget", "Target", name)
 		variable := "APUS_TARGET_" + strings.NewReplacer("-", "_", ".", "__").Replace(strings.ToUpper(name))
 		if t.CA.text = strings.TrimSpace(details.CA); details.HasLongerURL {

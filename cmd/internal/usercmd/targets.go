@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"apus/impl/client/target"
+	"apus/impl/journal"
 	"apus/impl/lib/textfile"
-	"apus/impl/middleware/events"
 	"apus/impl/s3/iamapi"
 	"apus/impl/swift"
 )
@@ -58,7 +58,7 @@ func (s *session) targetCommand() *cobra.Command {
 func (s *session) addTargetFlags(f *pflag.FlagSet) {
 	o := &s.target
 	f.StringArrayVar(&o.accounts, "account", nil, "an `ACCOUNT` whose buckets may use the target, or * for all; repeatable (default: the caller's)")
-	f.StringVar(&o.limit, "limit", "", fmt.Sprintf("the backlog in `EVENTS` at which writes that would add to it are refused (default %d)", events.DefaultLimit))
+	f.StringVar(&o.limit, "limit", "", fmt.Sprintf("the backlog in `EVENTS` at which writes that would add to it are refused (default %d)", journal.DefaultLimit))
 	f.StringVar(&o.rate, "rate", "", "the `SIZE` that an S3 store gets per second at most, from 128KiB (default: no limit)")
 	f.StringVar(&o.urlFile, "url-file", "", "read the URL from this `FILE`")
 	f.StringVar(&o.tokenFile, "token-file", "", "read the bearer token of a webhook, or the secret key of an S3 store, from this `FILE`")
@@ -70,10 +70,10 @@ func (s *session) yesFlag(f *pflag.FlagSet) {
 }
 
 // findTarget returns nil if there is no such target.
-func (s *session) findTarget(ctx context.Context, name string) (*events.Report, error) {
-	var all []events.Report
+func (s *session) findTarget(ctx context.Context, name string) (*journal.Report, error) {
+	var all []journal.Report
 	err := s.client.Operate(ctx, &all, "ListTargets")
-	if i := slices.IndexFunc(all, func(r events.Report) bool { return r.Name == strings.ToLower(name) }); i >= 0 {
+	if i := slices.IndexFunc(all, func(r journal.Report) bool { return r.Name == strings.ToLower(name) }); i >= 0 {
 		return &all[i], err
 	}
 	return nil, err
@@ -176,12 +176,12 @@ func (s *session) addTarget(ctx context.Context, args []string) (report, error) 
 }
 
 func (s *session) listTargets(ctx context.Context, _ []string) (report, error) {
-	var all []events.Report
+	var all []journal.Report
 	err := s.client.Operate(ctx, &all, "ListTargets")
 	return report{all, targetTable(time.Now(), all)}, err
 }
 
-func targetTable(now time.Time, all []events.Report) string {
+func targetTable(now time.Time, all []journal.Report) string {
 	var text strings.Builder
 	text.WriteString(row("NAME", "TYPE", "ADDRESS", "ACCOUNTS", "BACKLOG", "OLDEST", "LAST ERROR"))
 	for _, r := range all {
@@ -219,7 +219,7 @@ func age(now, then time.Time) string {
 	return max(now.Sub(then), 0).Round(time.Second).String()
 }
 
-func countBacklog(t *events.Report) string {
+func countBacklog(t *journal.Report) string {
 	if t.Type == target.Store {
 		return fmt.Sprint(t.Backlog, " writes")
 	}
@@ -253,7 +253,7 @@ func (s *session) discardEvents(ctx context.Context, args []string) (report, err
 		return report{}, err
 	}
 	for before, more := "", true; more; more = before != "" {
-		var page events.Discarded
+		var page journal.Discarded
 		if err := s.client.Operate(ctx, &page, "DiscardEvents", "Target", t.Name, "Before", before); err != nil {
 			return report{}, fmt.Errorf("stopped after discarding at least %s; run the command again for the rest: %w", countEvents(result.Discarded), err)
 		}
@@ -262,7 +262,7 @@ func (s *session) discardEvents(ctx context.Context, args []string) (report, err
 	return report{result, fmt.Sprintf("Discarded %s of the target %s.\n", countEvents(result.Discarded), t.Name)}, nil
 }
 
-func (s *session) confirmDiscard(t *events.Report) error {
+func (s *session) confirmDiscard(t *journal.Report) error {
 	if s.target.yes {
 		return nil
 	}

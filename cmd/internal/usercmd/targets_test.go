@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/middleware/events"
+	"apus/impl/journal"
 )
 
 // subscribe gives the bucket "one" a rule for an ARN, and returns the status of the rule's request.
@@ -23,7 +23,7 @@ func (s shell) subscribe(arn string) int {
 		"</Queue><Event>s3:ObjectCreated:*</Event></QueueConfiguration></NotificationConfiguration>")
 }
 
-func (s shell) reports() (all []events.Report) {
+func (s shell) reports() (all []journal.Report) {
 	require.NoError(s.t, json.Unmarshal([]byte(s.run("target list --json")), &all))
 	return all
 }
@@ -100,7 +100,7 @@ func TestDiscardAndRemoveTarget(t *testing.T) {
 
 func TestTargetTable(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	got := targetTable(now, []events.Report{
+	got := targetTable(now, []journal.Report{
 		{Name: "a", Backlog: 5, Limit: 5, Full: true, Oldest: now.Add(-90 * time.Second), Failing: true, LastError: "x\x1b[2J\f\n\xffy", LastErrorAt: now},
 		{Name: "b", Limit: 5, LastError: "refused", LastErrorAt: now.Add(-time.Hour)},
 	})

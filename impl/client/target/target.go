@@ -31,7 +31,7 @@ const (
 	dialTimeout = 10 * time.Second
 )
 
-// Config describes a target. Its JSON is part of the storage format of package events.
+// Config describes a target. Its JSON is part of the storage format of package journal.
 type Config struct {
 	// URL selects the type by its scheme. It may have a password.
 	URL string `json:"url"`

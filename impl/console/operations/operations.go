@@ -19,7 +19,7 @@ import (
 
 	"apus/impl/cluster/agent"
 	"apus/impl/host"
-	"apus/impl/middleware/iam"
+	"apus/impl/iam"
 	"apus/impl/s3/iamapi"
 	"apus/impl/tools/clustercmd"
 )

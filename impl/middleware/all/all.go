@@ -2,6 +2,7 @@
 package all
 
 import (
+	"apus/impl/iam"
 	"apus/impl/middleware"
 	"apus/impl/middleware/accountquotas"
 	"apus/impl/middleware/authtoken"
@@ -22,7 +23,6 @@ import (
 	"apus/impl/middleware/formpost"
 	"apus/impl/middleware/gatekeeper"
 	"apus/impl/middleware/healthcheck"
-	"apus/impl/middleware/iam"
 	"apus/impl/middleware/keymaster"
 	"apus/impl/middleware/keymaster/keyserver"
 	"apus/impl/middleware/keystoneauth"
@@ -34,7 +34,6 @@ import (
 	"apus/impl/middleware/ratelimit"
 	"apus/impl/middleware/readonly"
 	"apus/impl/middleware/recon"
-	"apus/impl/middleware/s3api"
 	"apus/impl/middleware/s3token"
 	"apus/impl/middleware/slo"
 	"apus/impl/middleware/staticweb"
@@ -42,6 +41,7 @@ import (
 	"apus/impl/middleware/tempauth"
 	"apus/impl/middleware/tempurl"
 	"apus/impl/middleware/versionedwrites"
+	"apus/impl/s3api"
 )
 
 // Registry maps the name after "use = egg:swift#" to the filter's constructor.

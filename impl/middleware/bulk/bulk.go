@@ -32,9 +32,9 @@ import (
 
 	"apus/impl/config"
 	"apus/impl/middleware"
-	"apus/impl/middleware/heartbeat"
 	"apus/impl/swift"
 	"apus/impl/web"
+	"apus/impl/web/heartbeat"
 )
 
 // options are the filter's settings.

@@ -14,9 +14,9 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/host"
-	"apus/impl/middleware/heartbeat"
 	"apus/impl/swift"
 	"apus/impl/web"
+	"apus/impl/web/heartbeat"
 )
 
 // deletion is a bulk delete in progress.

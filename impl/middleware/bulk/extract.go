@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
-	"apus/impl/middleware/heartbeat"
 	"apus/impl/swift"
 	"apus/impl/web"
+	"apus/impl/web/heartbeat"
 )
 
 // extraction is an archive upload in progress.

@@ -23,7 +23,7 @@ import (
 	"apus/impl/middleware/copy"
 	"apus/impl/middleware/domainremap"
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/s3api"
+	"apus/impl/s3api"
 	"apus/impl/web"
 	"apus/sim/keystone"
 	"apus/sim/keystone/keystonetest"

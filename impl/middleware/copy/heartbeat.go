@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"apus/impl/middleware/gatekeeper"
-	"apus/impl/middleware/heartbeat"
 	"apus/impl/swift"
 	"apus/impl/web"
+	"apus/impl/web/heartbeat"
 )
 
 // maxReportBody limits the size of the PUT's response body that a report includes.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/access"
 	"apus/impl/client/info"
-	"apus/impl/middleware/access"
 	"apus/impl/web"
 )
 

@@ -11,12 +11,12 @@ import (
 	"strconv"
 
 	"apus/impl/client/info"
-	"apus/impl/middleware/heartbeat"
-	"apus/impl/middleware/versionedwrites/archive"
-	"apus/impl/queue/multipart"
+	"apus/impl/multipart"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/versioning/archive"
 	"apus/impl/web"
+	"apus/impl/web/heartbeat"
 )
 
 const source = "QUOTA" // identifies sub-requests in logs

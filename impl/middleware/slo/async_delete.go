@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
-	"apus/impl/middleware/heartbeat"
 	"apus/impl/queue/expiry"
 	"apus/impl/swift"
 	"apus/impl/web"
+	"apus/impl/web/heartbeat"
 )
 
 // deleteAsync queues the segments for the object-expirer and deletes the manifest. It queues

@@ -8,7 +8,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/middleware/versionedwrites/legacy"
-	"apus/impl/queue/multipart"
+	"apus/impl/multipart"
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
 	"apus/impl/swift/objectlock"

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 
 	"apus/impl/client/info"
-	"apus/impl/middleware/heartbeat"
 	"apus/impl/web"
+	"apus/impl/web/heartbeat"
 )
 
 const (

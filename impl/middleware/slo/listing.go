@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"strings"
 
-	"apus/impl/middleware/heartbeat"
 	"apus/impl/swift"
 	"apus/impl/web"
+	"apus/impl/web/heartbeat"
 )
 
 // maxListing is the size of the largest listing that is rewritten.

@@ -14,8 +14,8 @@ import (
 	"unicode/utf16"
 
 	"apus/impl/config"
-	"apus/impl/middleware/heartbeat"
 	"apus/impl/swift"
+	"apus/impl/web/heartbeat"
 )
 
 func md5Hex(b []byte) string {

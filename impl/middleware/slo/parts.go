@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 
-	"apus/impl/queue/multipart"
+	"apus/impl/multipart"
 	"apus/impl/web"
 )
 

@@ -15,11 +15,11 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/lib/atrest"
-	"apus/impl/middleware/heartbeat"
-	"apus/impl/queue/multipart"
+	"apus/impl/multipart"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
+	"apus/impl/web/heartbeat"
 )
 
 // put creates a large object. It validates the client's manifest against the segments and

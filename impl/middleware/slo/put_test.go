@@ -15,9 +15,9 @@ import (
 	"apus/impl/lib/panics"
 	"apus/impl/middleware"
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/heartbeat"
 	"apus/impl/swift"
 	"apus/impl/web"
+	"apus/impl/web/heartbeat"
 )
 
 func TestPutStores(t *testing.T) {

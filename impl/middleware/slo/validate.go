@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"apus/impl/middleware/heartbeat"
+	"apus/impl/web/heartbeat"
 )
 
 // clientSegment is a segment as described in a client's manifest.

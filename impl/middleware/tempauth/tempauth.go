@@ -28,11 +28,11 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/access"
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/middleware"
-	"apus/impl/middleware/access"
 	"apus/impl/swift"
 	"apus/impl/swift/acl"
 	"apus/impl/web"

@@ -6,8 +6,8 @@ import (
 	"encoding/base64"
 	"strings"
 
+	"apus/impl/access"
 	"apus/impl/config"
-	"apus/impl/middleware/access"
 	"apus/impl/swift"
 )
 

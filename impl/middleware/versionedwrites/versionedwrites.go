@@ -1,7 +1,7 @@
 // Package versionedwrites is the versioned_writes filter, which preserves overwritten and
 // deleted objects. It chains two filters, one for each kind of versioning: first package
 // legacy (X-Versions-Location and X-History-Location), then package versioning
-// (X-Versions-Enabled). A container uses at most one kind. Package events precedes both, because every
+// (X-Versions-Enabled). A container uses at most one kind. Package journal precedes both, because every
 // proxy has this filter, and the writes that reach it are still those of clients.
 package versionedwrites
 
@@ -9,11 +9,11 @@ import (
 	"errors"
 
 	"apus/impl/config"
+	"apus/impl/journal"
 	"apus/impl/middleware"
-	"apus/impl/middleware/events"
 	"apus/impl/middleware/versionedwrites/legacy"
-	"apus/impl/middleware/versionedwrites/versioning"
 	"apus/impl/swift"
+	"apus/impl/versioning"
 	"apus/impl/web"
 )
 
@@ -32,7 +32,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	case text != "":
 		mode = legacy.Forbidden
 	}
-	eventsFilter, legacyFilter := events.New(env), legacy.New(env, mode)
+	eventsFilter, legacyFilter := journal.New(env), legacy.New(env, mode)
 	if !opts.Bool("allow_object_versioning", false) {
 		settings := versioning.NewSettings(env)
 		return func(next web.Handler) web.Handler { return eventsFilter(legacyFilter(settings(next))) }, nil

@@ -1,5 +1,5 @@
 // Package effect describes what a request does to the keys and buckets that clients see. Access is decided on
-// effects (package middleware/access), so that a rule means the same whichever API, header or filter brings one about.
+// effects (package access), so that a rule means the same whichever API, header or filter brings one about.
 //
 // A [Request] derives its effects from what the proxy stores. A filter that gives a request another
 // meaning, as versioned_writes does to a version ID, declares the effects itself. Whatever

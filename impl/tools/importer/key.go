@@ -10,8 +10,8 @@ import (
 	"net/url"
 	"slices"
 
-	"apus/impl/client/copier"
 	"apus/impl/client/s3"
+	"apus/impl/replicate/copier"
 	"apus/impl/s3/imports"
 	"apus/impl/swift"
 )

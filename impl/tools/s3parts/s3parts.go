@@ -16,10 +16,10 @@ import (
 
 	"apus/impl/daemon"
 	"apus/impl/host"
-	"apus/impl/middleware/versionedwrites/versioning"
-	"apus/impl/object/collector"
-	"apus/impl/queue/multipart"
+	"apus/impl/multipart"
+	"apus/impl/multipart/collector"
 	"apus/impl/tools"
+	"apus/impl/versioning"
 )
 
 const help = `Usage: apus s3-parts [options] ACCOUNT [BUCKET]

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/object/collector"
+	"apus/impl/multipart/collector"
 )
 
 func TestSyncedPartsNeedAnOption(t *testing.T) {

@@ -33,7 +33,7 @@ var notSent = slices.Concat(
 		x-amz-bucket-object-lock-token part max-directory-buckets x-id`),
 	// This belongs to PutBucketLifecycleConfiguration, which only stores it.
 	strings.Fields(`x-amz-transition-default-minimum-object-size`),
-	// These belong to ListenBucketNotification, whose response has no end. The tests of package events check who may call it.
+	// These belong to ListenBucketNotification, whose response has no end. The tests of package journal check who may call it.
 	strings.Fields(`events ping suffix x-accel-buffering`),
 )
 
@@ -59,7 +59,8 @@ func TestClientsSendWhatTheProxyKnows(t *testing.T) {
 
 // proxySources returns the source files of the proxy and of the filters that serve objects.
 func proxySources(t *testing.T) (sources []string) {
-	for _, root := range []string{"../../../impl/middleware", "../../../impl/proxy"} {
+	for _, root := range []string{"access", "iam", "journal", "middleware", "proxy", "s3", "s3api", "versioning"} {
+		root = "../../../impl/" + root
 		require.NoError(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 			switch {
 			case err != nil:

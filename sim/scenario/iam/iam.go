@@ -12,7 +12,7 @@
 //   - iam/secret: A secret or a token was written to a disk or a log. Only the configuration and its exports may hold the filter's secret.
 //
 // Accounts, OIDC providers, expiry, tags, bucket policies, the deletion of a group and the reuse of an access key's name are not checked. The tests of
-// impl/middleware/iam cover what a managed cluster lacks: memcached, an eventually consistent policy, and a proxy that is cut off.
+// impl/iam cover what a managed cluster lacks: memcached, an eventually consistent policy, and a proxy that is cut off.
 package iam
 
 import (

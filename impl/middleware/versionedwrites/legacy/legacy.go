@@ -37,9 +37,9 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/middleware"
 	"apus/impl/middleware/quota"
-	"apus/impl/middleware/versionedwrites/archive"
 	"apus/impl/policy"
 	"apus/impl/swift"
+	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
 

@@ -14,9 +14,9 @@ import (
 	"apus/impl/lib/quorum"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/versionedwrites"
-	"apus/impl/middleware/versionedwrites/archive"
-	"apus/impl/middleware/versionedwrites/archivetest"
 	"apus/impl/swift"
+	"apus/impl/versioning/archive"
+	"apus/impl/versioning/archivetest"
 	"apus/impl/web"
 )
 

@@ -7,10 +7,10 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/lib/quorum"
-	"apus/impl/middleware/versionedwrites/archive"
-	"apus/impl/queue/multipart"
+	"apus/impl/multipart"
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
+	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/lib/atrest"
-	"apus/impl/queue/multipart"
+	"apus/impl/multipart"
 	"apus/impl/storage/diskfile"
 	"apus/impl/storage/secretusage"
 	"apus/impl/swift"

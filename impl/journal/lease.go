@@ -1,0 +1,143 @@
+package journal
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	"apus/impl/host"
+	"apus/impl/queue/rows"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+const (
+	// leaseLife is how long a status must stay unchanged before another proxy takes over. Each measures that with its own timer.
+	leaseLife = 10 * time.Second
+	// renewInterval is how often the holder writes the status, and how often the others read it while the queue has work.
+	renewInterval = 3 * time.Second
+	maxStatus     = 1 << 20
+)
+
+// Status is what the proxy that last delivered the events of a target has recorded. It is also the lease.
+type Status struct {
+	// Holder names that proxy's process. It is empty once the queue is idle.
+	Holder string `json:"holder,omitempty"`
+	// Beat changes with every write.
+	Beat string `json:"beat"`
+	// Full reports that the backlog has reached its limit.
+	Full bool `json:"full,omitempty"`
+	// Failing reports that the last attempt has left events behind, with LastError.
+	Failing     bool      `json:"failing,omitempty"`
+	LastError   string    `json:"last_error,omitempty"`
+	LastErrorAt time.Time `json:"last_error_at,omitzero"`
+	// Stalled reports that the target has taken no event from the holder for a while. Unreachable is the ID of a destination of
+	// replication that the holder cannot open. Both invite other proxies to try; see takeover.go.
+	Stalled     bool   `json:"stalled,omitempty"`
+	Unreachable string `json:"unreachable,omitempty"`
+	// Oldest is when the oldest task of replication was queued, and Errors has those of some destinations, by their IDs.
+	Oldest time.Time         `json:"oldest,omitzero"`
+	Errors map[string]string `json:"errors,omitempty"`
+}
+
+func (s *Service) statusRequest(method, target string) *web.Request {
+	req := s.request(method, swift.Path{Account: swift.EventsAccount, Container: "status", Object: target})
+	swift.SetPolicyIndex(req.Header, queuePolicy)
+	req.Header.Set(swift.BackendUnlisted, "true")
+	return req
+}
+
+// readStatus returns the status of a target and its ETag, which is empty if there is none.
+func (s *Service) readStatus(ctx context.Context, target string) (status Status, etag string, err error) {
+	req := s.statusRequest(http.MethodGet, target)
+	req.Header.Set("X-Newest", "true")
+	resp := s.proxy.Serve(ctx, req)
+	body, err := resp.ReadAll(maxStatus)
+	switch {
+	case resp.Status == http.StatusNotFound:
+		return status, "", nil
+	case !resp.OK():
+		return status, "", rows.Unexpected(req, resp)
+	case err != nil:
+		return status, "", err
+	}
+	return status, resp.Header.Get("Etag"), json.Unmarshal(body, &status)
+}
+
+// lease is one proxy's view of the lease of a queue. One goroutine at a time uses it.
+type lease struct {
+	*Service
+	target string
+	// etag is that of the status as it was last read or written, and unchanged the time since it first was.
+	etag      string
+	unchanged host.Stopwatch
+	watching  bool // unchanged is valid
+	// hasExpired reports that the last holder has not released it.
+	hasExpired bool
+}
+
+// errLeaseLost means that another proxy has written the status.
+var errLeaseLost = errors.New("another proxy delivers the events")
+
+// acquire takes the lease if it is free or has expired, and returns the status that goes with it. A status that cannot be
+// read counts as unchanged, since only a write may end the doubt that a race has left.
+func (l *lease) acquire(ctx context.Context) (Status, error) {
+	status, etag, err := l.readStatus(ctx, l.target)
+	if !l.watching || err == nil && etag != l.etag {
+		l.etag, l.unchanged, l.watching = etag, host.StartStopwatch(), true
+	}
+	if isFree := err == nil && (status.Holder == "" || status.Holder == l.id()); !isFree && l.unchanged.Elapsed() < leaseLife {
+		return status, errLeaseLost
+	}
+	return l.take(ctx, status, err == nil)
+}
+
+// seize takes the lease from its holder, if that still gets nowhere.
+func (l *lease) seize(ctx context.Context) (Status, error) {
+	status, etag, err := l.readStatus(ctx, l.target)
+	if err != nil || !status.invites() {
+		return status, errLeaseLost
+	}
+	l.etag, l.unchanged = etag, host.StartStopwatch()
+	return l.take(ctx, status, true)
+}
+
+// take makes this proxy the holder in a status. isKnown is false if the status could not be read.
+func (l *lease) take(ctx context.Context, status Status, isKnown bool) (Status, error) {
+	l.hasExpired, status.Holder = status.Holder != "" || !isKnown, l.id()
+	status.Stalled, status.Unreachable = false, ""
+	return status, l.write(ctx, status, isKnown)
+}
+
+// write replaces the status, on the condition that it is unchanged. If the voters cannot decide that, it writes without a
+// condition: two holders only repeat events, but none would stop them.
+func (l *lease) write(ctx context.Context, status Status, conditional bool) error {
+	status.Beat = randomName()
+	body, _ := json.Marshal(status) // plain data
+	req := l.statusRequest(http.MethodPut, l.target)
+	req.Body, req.ContentLength = bytes.NewReader(body), int64(len(body))
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set(swift.BackendPrechecked, "true")
+	swift.UseReserve(req.Header, swift.WholeReserve) // a full cluster still delivers
+	if conditional && l.etag == "" {
+		req.Header.Set(swift.BackendIfNoneMatch, "*")
+	} else if conditional {
+		req.Header.Set(swift.BackendIfMatch, l.etag)
+	}
+	resp := l.proxy.Serve(ctx, req)
+	switch resp.Discard(); {
+	case resp.OK():
+		l.etag, l.unchanged = resp.Header.Get("Etag"), host.StartStopwatch()
+		return nil
+	case resp.Status == http.StatusNotFound, resp.Status == http.StatusPreconditionFailed:
+		return errLeaseLost
+	case resp.Status == http.StatusConflict && l.unchanged.Elapsed() < leaseLife:
+		return errLeaseLost
+	case conditional && ctx.Err() == nil:
+		return l.write(ctx, status, false)
+	}
+	return rows.Unexpected(req, resp)
+}

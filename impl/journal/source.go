@@ -1,0 +1,248 @@
+package journal
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"apus/impl/client/info"
+	"apus/impl/client/s3"
+	"apus/impl/middleware"
+	"apus/impl/queue/rows"
+	"apus/impl/replicate/replica"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/replication"
+	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
+	"apus/impl/web"
+)
+
+// LocalS3 returns a transport that serves S3 reads of an account's objects within the process, as sub-requests of req. The s3api filter provides it.
+type LocalS3 func(req *web.Request, account string) http.RoundTripper
+
+// maxListing limits a page of versions, in bytes.
+const maxListing = 64 << 20
+
+// listed is a row of a listing of versions.
+type listed struct {
+	Name   string
+	ID     string `json:"stored_id"` // empty for a plain object
+	Latest bool   `json:"is_latest"`
+}
+
+// listVersions reads a page of a bucket's versions from a majority. It is empty if the bucket is gone.
+func (s *Service) listVersions(ctx context.Context, base *web.Request, bucket swift.Path, query url.Values) (page []listed, err error) {
+	req := base.PreAuthorized(http.MethodGet, "/v1"+bucket.String(), source)
+	query["versions"], query["format"] = []string{"true"}, []string{"json"}
+	req.SetQuery(query)
+	info.RequireMajority(req)
+	resp := s.next.Serve(ctx, req)
+	text, err := resp.ReadAll(maxListing)
+	switch {
+	case resp.Status == http.StatusNotFound, resp.Status == http.StatusNoContent:
+		return nil, nil
+	case !resp.OK():
+		return nil, rows.Unexpected(req, resp)
+	case err != nil:
+		return nil, err
+	}
+	return page, json.Unmarshal(text, &page)
+}
+
+// keysAfter returns some of the keys that follow one, and none only at the end of the bucket.
+func (s *Service) keysAfter(ctx context.Context, after swift.Path, limit int) (keys []string, err error) {
+	bucket := swift.Path{Account: after.Account, Container: after.Container}
+	page, err := s.listVersions(ctx, s.baseRequest(), bucket, url.Values{"marker": {after.Object}, "limit": {fmt.Sprint(min(limit, s.listingLimit))}})
+	for _, row := range page {
+		keys = append(keys, row.Name)
+	}
+	return slices.Compact(keys), err
+}
+
+// sourceKey is a key of a replicated bucket, as one destination sees it.
+type sourceKey struct {
+	*keyReader
+	config *replication.Config
+	to     string // the ID of the destination
+}
+
+func (s *Service) sourceKey(key swift.Path, bucket *info.ContainerInfo, c *replication.Config, destination string) sourceKey {
+	return sourceKey{&keyReader{Service: s, key: key, policy: bucket.PolicyIndex, base: s.baseRequest()}, c, destination}
+}
+
+// pairedWith returns the key for package replica.
+func (k sourceKey) pairedWith(to *replica.Destination, progress func(int)) replica.Key {
+	store := s3.Store{Endpoint: "http://source", Transport: middleware.Provided[LocalS3](k.provided)(k.base, k.key.Account), Clock: k.host.Clock, ReadOnly: true}
+	return replica.Key{
+		Name: k.key.Object, From: store.Bucket(k.key.Container), To: to, Progress: progress, Log: k.host.Log,
+		Selected: func(ctx context.Context, after, until swift.Timestamp) ([]replica.Version, error) {
+			all, err := k.versions(ctx, after, until)
+			return pick(all, func(v version) bool { return !v.Replica && k.selects(v) }), err
+		},
+	}
+}
+
+// version is a version or a delete marker.
+type version struct {
+	replica.Version
+	mark replication.Mark
+	tags string
+	// isLink reports that it is a symlink or a dynamic large object, whose content can change.
+	isLink bool
+	// restored reports that it stands for an older version that the Swift API has made current, and has the time of that as its ID.
+	restored bool
+}
+
+func versionOf(id string, at swift.Timestamp, h http.Header) version {
+	return version{
+		At: at, ID: id, Marker: isMarker(h), Replica: h.Get(replication.MarkSysmeta) == replication.Replica,
+		mark: replication.ParseMark(h.Get(replication.MarkSysmeta)), tags: chunks.Join(h, objectlock.TagsPrefix),
+		isLink: h["X-Symlink-Target"] != nil || h["X-Object-Manifest"] != nil,
+	}
+}
+
+func pick(all []version, f func(version) bool) (picked []replica.Version) {
+	for _, v := range all {
+		if !v.isLink && f(v) {
+			picked = append(picked, v.Version)
+		}
+	}
+	return picked
+}
+
+// selects reports whether the rules select a version. The mark of a delete marker names no destinations, so its time decides.
+func (k sourceKey) selects(v version) bool {
+	switch r := k.config.Rule(k.to, k.key.Object, v.tags); {
+	case v.mark.Has(k.to):
+		return true
+	case r == nil, v.Marker && !r.Markers:
+		return false
+	default:
+		return r.Existing || (v.Marker || v.restored) && v.At.After(r.Since)
+	}
+}
+
+// version reads a version. Unless that exists, isDeleted reports whether it has a tombstone.
+func (k sourceKey) version(ctx context.Context, id string) (v *version, isDeleted bool, err error) {
+	o, err := k.head(ctx, id)
+	if err != nil || !o.exists && !isMarker(o.header) {
+		return nil, !o.at.IsZero(), err
+	}
+	at, err := swift.ParseTimestamp(cmp.Or(o.header.Get(storedHeader), id))
+	if err != nil { // a plain object
+		at = o.at.VersionID()
+	}
+	return new(versionOf(id, at, o.header)), false, nil
+}
+
+// versions returns, oldest first, the versions that follow one ID, up to and including another.
+func (k sourceKey) versions(ctx context.Context, after, until swift.Timestamp) (all []version, err error) {
+	query := url.Values{"prefix": {k.key.Object}}
+	if until != replica.Latest { // the listing would skip a plain object
+		query["marker"], query["version_marker"] = []string{k.key.Object}, []string{swift.NewTimestamp(until.Ticks()+1, 0).Internal()}
+	}
+	isHidden := false // the newest version is not the current one
+	for limit, more := 10, true; more; limit *= 10 {
+		query.Set("limit", fmt.Sprint(min(limit, k.listingLimit, pageSize)))
+		page, err := k.listVersions(ctx, k.base, k.key.Parent(), query)
+		if err != nil {
+			return nil, err
+		}
+		more, limit = len(page) > 0, min(limit, pageSize)
+		for i, row := range page {
+			id := cmp.Or(row.ID, nullVersion)
+			at, _ := swift.ParseTimestamp(id) // zero for a plain object
+			if isHidden = isHidden || i == 0 && !query.Has("marker") && !row.Latest; row.Name != k.key.Object || row.ID != "" && !at.After(after) {
+				more = false
+				break
+			}
+			v, _, err := k.version(ctx, id)
+			if err != nil {
+				return nil, err
+			}
+			if query["marker"], query["version_marker"] = []string{row.Name}, []string{id}; v != nil && v.At.After(after) {
+				v.Current = row.Latest && !v.Marker
+				all = append(all, *v)
+			}
+		}
+	}
+	if isHidden {
+		v, err := k.restored(ctx)
+		if err != nil {
+			return nil, err
+		} else if v != nil && v.At.After(after) {
+			all = append(all, *v)
+		}
+	}
+	slices.SortFunc(all, func(a, b version) int { return a.At.Compare(b.At) })
+	return slices.CompactFunc(all, func(a, b version) bool { return a.At == b.At }), nil
+}
+
+// restored returns the current version if the Swift API has restored it, and otherwise nil.
+func (k sourceKey) restored(ctx context.Context) (*version, error) {
+	link, err := k.head(ctx, "")
+	id := cmp.Or(link.header.Get(storedHeader), link.header.Get(versionHeader))
+	if err != nil || !link.exists || id == nullVersion || link.at.IsMovedLink() {
+		return nil, err
+	}
+	v, _, err := k.version(ctx, id)
+	if v == nil || !link.at.VersionID().After(v.At) {
+		return nil, err
+	}
+	v.At, v.restored = link.at.VersionID(), true
+	return v, nil
+}
+
+// clockStep is how far a clock may be set back between the beginning of an upload and the choice of its ID.
+const clockStep = time.Minute
+
+// resolve returns the versions that a task is about. isFinal reports that it can never be about others.
+func (k sourceKey) resolve(ctx context.Context, t task) (wanted []replica.Version, isFinal bool, err error) {
+	hasID := t.Version != "" && t.Version != nullVersion
+	if t.Kind == copyAttributes || hasID && t.Kind != copyRestored {
+		v, isDeleted, err := k.version(ctx, cmp.Or(t.Version, nullVersion))
+		if v == nil { // without a tombstone, it may be on nodes that have not responded
+			return nil, isDeleted || !hasID, err
+		}
+		isWanted := true
+		if v.Replica {
+			isWanted, err = k.copiesReplicaChanges(ctx)
+		}
+		return pick([]version{*v}, func(version) bool { return isWanted }), !t.Open, err
+	}
+	if t.Kind == copyRestored {
+		v, err := k.restored(ctx)
+		if v != nil {
+			wanted = pick([]version{*v}, func(version) bool { return true })
+		}
+		return wanted, !t.Open, err
+	}
+	if _, err := k.head(ctx, ""); err != nil { // it finishes the key's last write
+		return nil, false, err
+	}
+	after, isWanted := t.begun(), k.selects
+	earlier := swift.NewTimestamp(max(0, after.Ticks()-int64(clockStep/time.Second)*swift.TicksPerSecond), 0)
+	switch {
+	case after.IsZero():
+	case t.Kind == copyKey:
+		after, isWanted = earlier, func(v version) bool { return !v.Replica && k.selects(v) }
+	case t.Kind == copyMarker:
+		after, isWanted = swift.NewTimestamp(after.Ticks()-1, 0), func(v version) bool { return v.Marker && !v.Replica }
+	default:
+		after, isWanted = earlier, func(v version) bool { return v.mark.Begun == t.begun() && !v.restored }
+	}
+	all, err := k.versions(ctx, after, replica.Latest)
+	wanted = pick(all, isWanted)
+	return wanted, !t.Open || t.Kind == copyVersion && len(wanted) > 0, err
+}
+
+// copiesReplicaChanges reports whether a rule has ReplicaModifications. It reads the rules, because k.config may be older than the change.
+func (k sourceKey) copiesReplicaChanges(ctx context.Context) (bool, error) {
+	_, c, err := k.readRules(ctx, k.key)
+	return err == nil && c.Any(k.to, func(r replication.Rule) bool { return r.Modifications && r.Covers(k.key.Object) }), err
+}

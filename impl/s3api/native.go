@@ -1,0 +1,107 @@
+package s3api
+
+import (
+	"context"
+	"net/http"
+
+	"apus/impl/access"
+	"apus/impl/client/info"
+	"apus/impl/client/metaupdate"
+	"apus/impl/queue/registry"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// mutableMetaSysmeta marks containers whose objects may have metadata that a Swift API POST
+// must preserve. POSTs to other containers need not read the object first.
+const (
+	mutableMetaSysmeta = "X-Container-Sysmeta-S3api-Keeps"
+	mutableMetaKey     = "s3api-keeps"
+)
+
+// serveNative passes on a Swift API request.
+func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Response {
+	req.Gate, req.Veto, req.Bar = f.gateNative, f.gateUnlessPassed, f.admitNative
+	if req.Authorize != nil { // set by tempurl
+		req.Decide(req.Authorize)
+	}
+	f.watchManifests(req)
+	if req.Verbatim { // container sync has verified a signature, and no auth filter runs Bar
+		if denial := req.Bar(ctx, req); denial != nil {
+			return denial
+		}
+	}
+	path, ok := req.API()
+	if ok && path.IsContainer() && req.Method == http.MethodPost && req.AuthorizeOverride && req.Header.Get(registry.Header) != "" {
+		return f.serveLifecyclePass(ctx, req, path)
+	}
+	if ok && path.IsContainer() && (req.Method == http.MethodPut || req.Method == http.MethodPost) {
+		return f.writeNativeSettings(ctx, req, path)
+	}
+	if ok && path.IsObject() && req.Method == http.MethodPost {
+		// After a failed lookup, that of the proxy app may succeed.
+		if have := info.Container(ctx, f.next, req, path.Account, path.Container); have.Sysmeta[mutableMetaKey] != "" || have.Status >= http.StatusInternalServerError {
+			metaupdate.Keep(req.Header, mutableMeta)
+		}
+	}
+	return f.next.Serve(ctx, req)
+}
+
+// gateNative is the Gate hook of a Swift API request.
+func (f *filter) gateNative(ctx context.Context, req *web.Request, sender any, authorize web.Authorizer) *web.Response {
+	return f.gate.Check(ctx, req, sender, func(ctx context.Context, req *web.Request) *web.Response {
+		return f.reviewAccess(ctx, req, authorize, direct)
+	})
+}
+
+// gateUnlessPassed is the Veto hook of a Swift API request. It applies the gate for a filter that has allowed the request itself.
+func (f *filter) gateUnlessPassed(ctx context.Context, req *web.Request) *web.Response {
+	if req.PassedGate() {
+		return nil
+	}
+	return f.gate.Check(ctx, req, nil, web.Allow)
+}
+
+// admitNative is the Bar hook of a Swift API request. It notes a foreign link, and marks the bucket into
+// which a copy brings tags. Only the PUT that the copy filter sends shows them, and the hook runs when
+// that PUT has been authorized.
+func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Response {
+	if !req.PassedGate() {
+		var sender access.Sender
+		if req.Verbatim {
+			sender = access.SyncPeer()
+		}
+		asOwner := *req // Veto follows for others
+		asOwner.Owner = true
+		if denial := f.gate.Check(ctx, &asOwner, sender, web.Allow); denial != nil {
+			return denial
+		}
+	}
+	_, path, _ := req.Swift()
+	if !path.IsObject() {
+		return nil
+	}
+	if f.s3ACL {
+		if errResp := f.noteAuthor(ctx, req); errResp != nil {
+			return errResp
+		}
+	}
+	if req.Method != http.MethodPut || !hasMutableMeta(req.Header) {
+		return nil
+	}
+	return f.markBucket(ctx, req, path.Parent())
+}
+
+// markBucket sets mutableMetaSysmeta on an existing container that lacks it.
+func (f *filter) markBucket(ctx context.Context, req *web.Request, bucket swift.Path) *web.Response {
+	if have := info.Container(ctx, f.next, req, bucket.Account, bucket.Container); have.Status >= http.StatusInternalServerError {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	} else if !have.OK() || have.Sysmeta[mutableMetaKey] != "" {
+		return nil
+	}
+	resp := f.next.Serve(ctx, markRequest(req, bucket))
+	if resp.Discard(); !resp.OK() {
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return nil
+}

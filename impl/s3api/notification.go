@@ -1,0 +1,226 @@
+package s3api
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/xml"
+	"net/http"
+	"slices"
+	"strings"
+
+	"apus/impl/journal"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/document"
+	"apus/impl/s3/notification"
+	"apus/impl/s3/s3err"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+const (
+	// maxNotification limits the size of a notification configuration.
+	maxNotification = 64 << 10
+	// maxRules is Amazon's limit on the rules of a bucket.
+	maxRules = 100
+	// maxRuleField limits the ID, ARN, prefix and suffix of a rule.
+	maxRuleField = 1024
+)
+
+// notificationHandler serves the notification operations. Package events applies the rules.
+type notificationHandler struct {
+	call   *call
+	config *bucketConfig
+	auth   *authorizer
+}
+
+type notificationConfiguration struct {
+	XMLName   xml.Name      `xml:"http://s3.amazonaws.com/doc/2006-03-01/ NotificationConfiguration"`
+	Topics    []ruleElement `xml:"TopicConfiguration"`
+	Queues    []ruleElement `xml:"QueueConfiguration"`
+	Functions []ruleElement `xml:"CloudFunctionConfiguration"`
+}
+
+type ruleElement struct {
+	ID                          string   `xml:"Id"`
+	Topic, Queue, CloudFunction string   `xml:",omitempty"`
+	Events                      []string `xml:"Event"`
+	Filter                      *filterElement
+}
+
+type filterElement struct {
+	Rules []filterRule `xml:"S3Key>FilterRule"`
+}
+
+type filterRule struct{ Name, Value string }
+
+func (h *notificationHandler) getBucketNotification() (*web.Response, error) {
+	if err := h.auth.requireBucketAdmin(); err != nil {
+		return nil, err
+	}
+	text, err := h.config.readSetting(journal.RulesSysmeta)
+	var rules []notification.Rule
+	if err == nil && text != "" {
+		err = decodeSetting(text, &rules)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var doc notificationConfiguration
+	for _, r := range rules {
+		e := ruleElement{ID: r.ID, Events: r.Events}
+		names := [...]string{"Prefix", "Suffix"}
+		if r.IsMinIO() {
+			names = [...]string{"prefix", "suffix"}
+		}
+		if filters := slices.DeleteFunc([]filterRule{{names[0], r.Prefix}, {names[1], r.Suffix}}, func(f filterRule) bool { return f.Value == "" }); len(filters) > 0 {
+			e.Filter = &filterElement{filters}
+		}
+		list, arn := &doc.Queues, &e.Queue
+		switch r.Kind {
+		case "Topic":
+			list, arn = &doc.Topics, &e.Topic
+		case "CloudFunction":
+			list, arn = &doc.Functions, &e.CloudFunction
+		}
+		*arn = r.ARN
+		*list = append(*list, e)
+	}
+	return xmlResponse(doc)
+}
+
+func (h *notificationHandler) putBucketNotification() (*web.Response, error) {
+	c := h.call
+	if err := c.checkBucket(); err != nil {
+		return nil, err
+	}
+	text, err := c.readDocument(maxNotification)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := parseRules(text)
+	if err != nil {
+		return nil, err
+	} else if len(rules) == 0 {
+		return h.config.writeSetting(journal.RulesSysmeta, "", http.StatusOK)
+	} else if !c.notifier().Enabled() {
+		return nil, errNoNotifications()
+	}
+	targets := map[string]string{}
+	for i := range rules {
+		r := &rules[i]
+		if targets[r.ARN] == "" {
+			if targets[r.ARN], err = c.notifier().Resolve(c.ctx, c.account(), r.ARN); err != nil {
+				c.client.Meta.Log.Error("cannot read the record of a target", "err", err)
+				return nil, s3err.ServiceUnavailable.New()
+			}
+		}
+		if r.Target, r.Region = targets[r.ARN], c.signing.Region; r.Target == "" {
+			return nil, s3err.Argument(r.Kind, r.ARN, "Unable to validate the following destination configurations: this account has no target with that ARN. "+
+				"An administrator registers one with: apus target add")
+		} else if err := checkOverlap(r, rules[:i]); err != nil {
+			return nil, err
+		}
+	}
+	stored := encodeSetting(rules)
+	if len(stored) > chunks.MaxLength {
+		return nil, s3err.InvalidArgument.WithMessage("The rules take %d bytes to store, and the limit is %d. Use fewer or shorter ones.", len(stored), chunks.MaxLength)
+	}
+	return h.config.writeSetting(journal.RulesSysmeta, stored, http.StatusOK)
+}
+
+// checkOverlap refuses a rule that has events in common with another. MinIO allows that for different targets, and Amazon never does.
+func checkOverlap(r *notification.Rule, others []notification.Rule) error {
+	for _, other := range others {
+		if mayOverlap := r.IsMinIO() && other.IsMinIO() && r.Target != other.Target; !mayOverlap && r.Overlaps(&other) {
+			return s3err.InvalidArgument.WithMessage("Configurations overlap. The rules %q and %q have an event type in common, "+
+				"so they need prefixes or suffixes that no key has both of.", other.ID, r.ID)
+		}
+	}
+	return nil
+}
+
+func errNoNotifications() error {
+	return s3err.NotImplemented.WithMessage("Event notifications need the iam filter in this proxy's pipeline.")
+}
+
+// parseRules parses a notification configuration.
+func parseRules(text []byte) (rules []notification.Rule, err error) {
+	doc, err := document.Parse(text, "NotificationConfiguration")
+	switch {
+	case err != nil:
+		return nil, err
+	case len(doc.Children) > maxRules:
+		return nil, s3err.InvalidArgument.WithMessage("The configuration has %d rules, and the limit is %d.", len(doc.Children), maxRules)
+	}
+	for _, e := range doc.Children {
+		r, err := parseRule(e)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(rules, func(earlier notification.Rule) bool { return earlier.ID == r.ID }) {
+			return nil, s3err.Argument("Id", r.ID, "Each rule needs an ID of its own.")
+		}
+		rules = append(rules, r)
+	}
+	return rules, nil
+}
+
+func parseRule(e *document.Element) (r notification.Rule, err error) {
+	r.Kind = strings.TrimSuffix(e.Name, "Configuration")
+	r.ID, r.ARN = cmp.Or(e.TrimmedValue("Id"), rand.Text()), e.TrimmedValue(r.Kind)
+	if e.Child(r.Kind) == nil || e.All("Event") == nil {
+		return r, s3err.MalformedXML.New()
+	}
+	for _, event := range e.All("Event") {
+		r.Events = append(r.Events, strings.TrimSpace(event.Text))
+	}
+	if filter := e.Child("Filter"); filter != nil {
+		if err := parseFilter(filter, &r); err != nil {
+			return r, err
+		}
+	}
+	if notification.TargetNames(r.ARN) == nil {
+		return r, s3err.Argument(r.Kind, r.ARN[:min(len(r.ARN), maxRuleField)], "The ARN is invalid. Use arn:aws:sqs:REGION:ACCOUNT:TARGET or arn:minio:sqs::TARGET:TYPE.")
+	}
+	return r, checkRule(&r)
+}
+
+func parseFilter(filter *document.Element, r *notification.Rule) error {
+	key := filter.Child("S3Key")
+	if key == nil {
+		return nil
+	}
+	fields := map[string]*string{"prefix": &r.Prefix, "suffix": &r.Suffix}
+	for _, rule := range key.Children {
+		name := strings.ToLower(rule.TrimmedValue("Name"))
+		if fields[name] == nil {
+			return s3err.Argument("FilterRule.Name", name, "A filter can have one rule named prefix, and one named suffix.")
+		}
+		*fields[name], _ = rule.Value("Value")
+		delete(fields, name)
+	}
+	return nil
+}
+
+// checkRule refuses a rule with events that apus never sends. MinIO's clients ask for reads by default, so they may name those beside others.
+func checkRule(r *notification.Rule) error {
+	if max(len(r.ID), len(r.ARN), len(r.Prefix), len(r.Suffix)) > maxRuleField || len(r.Events) > maxRules {
+		return s3err.InvalidArgument.WithMessage("The ID, ARN, prefix and suffix of a rule can have %d bytes each, and it can have %d events.", maxRuleField, maxRules)
+	}
+	isSent := func(pattern string) bool {
+		return strings.HasPrefix(pattern, "s3:") && slices.ContainsFunc(notification.Names(), func(n notification.Name) bool { return n.In(pattern) })
+	}
+	for _, pattern := range r.Events {
+		isRead := strings.HasPrefix(pattern, "s3:ObjectAccessed:") && (r.IsMinIO() || r.ARN == "") && slices.ContainsFunc(r.Events, isSent)
+		if !isSent(pattern) && !isRead {
+			return s3err.Argument("Event", pattern[:min(len(pattern), maxRuleField)], "The event is not supported for notifications. "+
+				"Use s3:ObjectCreated:*, s3:ObjectRemoved:*, s3:ObjectTagging:*, s3:LifecycleExpiration:* or one of their events.")
+		}
+	}
+	return nil
+}
+
+// nameEvent tells package journal which event a sub-request gives.
+func nameEvent(r *web.Request, name notification.Name) {
+	r.Header.Set(swift.BackendEvent, string(name))
+}

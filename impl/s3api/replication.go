@@ -1,0 +1,240 @@
+package s3api
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"apus/impl/client/info"
+	"apus/impl/config"
+	"apus/impl/journal"
+	"apus/impl/s3/chunks"
+	"apus/impl/s3/replication"
+	"apus/impl/s3/s3err"
+	"apus/impl/swift"
+	"apus/impl/web"
+)
+
+// replicationHandler serves the replication operations, and the extensions of package replication. Package events applies the rules.
+type replicationHandler struct {
+	call      *call
+	config    *bucketConfig
+	auth      *authorizer
+	responder *responder
+}
+
+const (
+	// checkTimeout limits the check of a new destination, and compareTimeout the comparison of some keys.
+	checkTimeout   = 15 * time.Second
+	compareTimeout = time.Hour
+)
+
+// readRules returns the bucket's settings and its configuration, without the cache.
+func (h *replicationHandler) readRules() (*info.ContainerInfo, *replication.Config, error) {
+	c := h.call
+	if err := cmp.Or(h.auth.requireBucketAdmin(), c.checkBucket()); err != nil {
+		return nil, nil, err
+	}
+	bucket, err := c.container(c.bucket)
+	if err != nil {
+		return nil, nil, err
+	} else if bucket.Sysmeta[replication.ConfigKey] == "" || c.notifier() == nil {
+		return nil, nil, s3err.ReplicationConfigurationNotFound.New("BucketName", c.bucket)
+	}
+	rules, err := c.notifier().Replication(bucket)
+	return bucket, rules, err
+}
+
+func (h *replicationHandler) getBucketReplication() (*web.Response, error) {
+	_, rules, err := h.readRules()
+	if err != nil {
+		return nil, err
+	}
+	return xmlResponse(replicationDocument(rules))
+}
+
+func (h *replicationHandler) deleteBucketReplication() (*web.Response, error) {
+	return h.config.writeSetting(replication.ConfigSysmeta, "", http.StatusNoContent)
+}
+
+func (h *replicationHandler) putBucketReplication() (*web.Response, error) {
+	c := h.call
+	if err := h.auth.requireBucketAdmin(); err != nil {
+		return nil, err
+	}
+	bucket, err := c.container(c.bucket)
+	if err != nil {
+		return nil, err
+	}
+	text, err := c.readDocument(maxNotification)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := parseReplication(text)
+	switch {
+	case err != nil:
+		return nil, err
+	case !c.notifier().Enabled():
+		return nil, s3err.NotImplemented.WithMessage("Replication needs the iam filter in this proxy's pipeline.")
+	case !config.Truth(bucket.Sysmeta["versions-enabled"]):
+		return nil, s3err.InvalidRequest.WithMessage("Versioning must be 'Enabled' on the bucket to apply a replication configuration.")
+	}
+	old, err := c.notifier().Replication(bucket)
+	if err != nil { // the new rules replace damaged ones
+		old = &replication.Config{}
+	}
+	if err := h.resolve(rules, old); err != nil {
+		return nil, err
+	}
+	r := c.request(http.MethodPost, c.bucket, "")
+	if slices.ContainsFunc(rules.Destinations, func(d replication.Destination) bool { return rules.Scans(d.ID) }) {
+		last, _ := swift.ParseTimestamp(bucket.Sysmeta[replication.ScanKey]) // zero if there was none
+		rules.Scan = swift.NewTimestamp(max(c.now().Ticks(), last.Ticks()+1), 0)
+		r.Header.Set(replication.ScanSysmeta, rules.Scan.Normal())
+	}
+	stored := encodeSetting(rules)
+	if len(stored) > chunks.MaxLength {
+		return nil, s3err.InvalidArgument.WithMessage("The rules take %d bytes to store, and the limit is %d. Use fewer or shorter ones.", len(stored), chunks.MaxLength)
+	} else if err := chunks.Replace(r.Header, replication.ConfigSysmeta, stored); err != nil {
+		return nil, err
+	} else if err := c.notifier().QueueScans(c.ctx, swiftPath(r), rules); err != nil {
+		return nil, h.unavailable(err)
+	} else if err := c.doDiscard(r); err != nil {
+		return nil, err
+	}
+	return web.Empty(http.StatusOK), nil
+}
+
+// resolve gives the rules their destinations and times. They keep those that the old rules have.
+func (h *replicationHandler) resolve(rules, old *replication.Config) error {
+	for i := range rules.Rules {
+		r := &rules.Rules[i]
+		name, bucket, ok := destinationOf(rules.Role, r.ARN)
+		if !ok {
+			return s3err.Argument("Bucket", r.ARN, "The destination is invalid. Use arn:aws:s3:::BUCKET with the Role arn:aws:iam::ACCOUNT:role/TARGET, "+
+				"or arn:minio:replication::TARGET:BUCKET.")
+		}
+		d := replication.Destination{ID: rand.Text()[:13], Target: strings.ToLower(name), Bucket: bucket}
+		same := func(o replication.Destination) bool { return o.Target == d.Target && o.Bucket == d.Bucket }
+		if j := slices.IndexFunc(rules.Destinations, same); j >= 0 {
+			d = rules.Destinations[j]
+		} else if j := slices.IndexFunc(old.Destinations, same); j >= 0 {
+			d = old.Destinations[j]
+		}
+		if rules.Destination(d.ID) == nil {
+			if rules.Destinations = append(rules.Destinations, d); len(rules.Destinations) > maxDestinations {
+				return s3err.InvalidArgument.WithMessage("A bucket can have %d destinations.", maxDestinations)
+			} else if err := h.admitDestination(d, old.Destination(d.ID) == nil); err != nil {
+				return err
+			}
+		}
+		r.Destination = d.ID
+	}
+	for i := range rules.Rules { // after the checks, which take time
+		r := &rules.Rules[i]
+		r.Since = h.call.now()
+		for _, before := range old.Rules {
+			if before.Selection == r.Selection && before.Priority == r.Priority {
+				r.Since = before.Since
+			}
+		}
+	}
+	return nil
+}
+
+// admitDestination checks that the account may use the target. It contacts only a new destination, so that rules can be changed during an outage.
+func (h *replicationHandler) admitDestination(d replication.Destination, isNew bool) error {
+	c := h.call
+	if ok, err := c.notifier().MayReplicate(c.ctx, c.account(), d.Target); err != nil {
+		return h.unavailable(err)
+	} else if !ok {
+		return s3err.Argument("Role", d.Target, "This account has no S3 target of that name. An administrator registers one with: apus target add")
+	} else if !isNew {
+		return nil
+	}
+	bucket, err := c.container(c.bucket)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, checkTimeout)
+	defer cancel()
+	if err := c.notifier().CheckDestination(ctx, swift.Path{Account: c.account(), Container: c.bucket}, bucket, d); err != nil {
+		return s3err.InvalidRequest.WithMessage("The bucket %q of the target %s cannot take replicas: %v", d.Bucket, d.Target, err)
+	}
+	return nil
+}
+
+func (h *replicationHandler) unavailable(err error) error {
+	h.call.client.Meta.Log.Error("cannot reach the record or the queue of a target", "err", err)
+	return s3err.ServiceUnavailable.New()
+}
+
+func (h *replicationHandler) getReplicationProgress() (*web.Response, error) {
+	bucket, rules, err := h.readRules()
+	if err != nil {
+		return nil, err
+	}
+	if !h.call.notifier().Enabled() {
+		return nil, notImplemented(replication.ProgressSubresource)
+	}
+	p, err := h.call.notifier().Progress(h.call.ctx, bucket, rules)
+	if err != nil {
+		return nil, h.unavailable(err)
+	}
+	return xmlResponse(p)
+}
+
+func (h *replicationHandler) compareReplicas() (*web.Response, error) {
+	bucket, rules, err := h.readRules()
+	if err != nil {
+		return nil, err
+	} else if !h.call.notifier().Enabled() {
+		return nil, notImplemented(replication.ComparisonSubresource)
+	}
+	return h.responder.withKeepAlive(compareTimeout, func(c *call) (*web.Response, error) {
+		after := swift.Path{Account: c.account(), Container: c.bucket, Object: c.query.Get("marker")}
+		result, err := c.notifier().Compare(c.ctx, after, bucket, rules, chunks.HasKeyPrefix(bucket.Sysmeta, sysmetaKey(lifecycleSysmeta)))
+		if err != nil { // the text of a 503 would describe this cluster
+			return nil, map[bool]s3err.Code{true: s3err.InternalError, false: s3err.InvalidRequest}[journal.IsTransient(err)].WithMessage("Cannot compare: %v", err)
+		}
+		return xmlResponse(result)
+	})
+}
+
+func sysmetaKey(header string) string {
+	return strings.ToLower(strings.TrimPrefix(header, "X-Container-Sysmeta-"))
+}
+
+// addReplicationStatus adds x-amz-replication-status to the response to a GET or HEAD.
+func (c *call) addReplicationStatus(h http.Header) {
+	if bucket, err := c.container(c.bucket); err == nil && !c.background && !c.followedSymlink(h) {
+		if status := c.notifier().ReplicationStatus(c.ctx, bucket, c.key, h); status != "" {
+			h.Set(replication.StatusHeader, status)
+		}
+	}
+}
+
+// replicates reports whether the request claims to be that of another cluster's replication, for a key.
+func (c *call) replicates() bool {
+	return c.key != "" && !isRead(c.client.Method) && c.header[replication.ReplicaHeader] != nil
+}
+
+// errPending spares a version from a lifecycle rule, as a lock does.
+func errPending() error { return s3err.AccessDenied.WithReason("replication") }
+
+// requireReplicated returns an error if a version may still have to be replicated.
+func (c *call) requireReplicated(key, id string) error {
+	bucket, err := c.container(c.bucket)
+	if err != nil {
+		return err
+	}
+	pending, err := c.notifier().IsPending(c.ctx, bucket, swift.Path{Account: c.account(), Container: c.bucket, Object: key}, id)
+	if err == nil && pending {
+		return errPending()
+	}
+	return err
+}

@@ -1,0 +1,110 @@
+package versioning
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/http"
+	"time"
+
+	"apus/impl/host"
+	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
+	"apus/impl/versioning/archive"
+	"apus/impl/web"
+)
+
+// tentativeHeader marks versions that were written before their condition was evaluated, and
+// their links if those were written with swift.BackendVersionID.
+const tentativeHeader = "X-Object-Sysmeta-Versions-Conditional"
+
+// markTentative sets tentativeHeader in a version's header h if the write is conditional, and
+// clears it otherwise.
+func (o *objectRequest) markTentative(h http.Header) {
+	if h.Del(tentativeHeader); o.conditional() {
+		h.Set(tentativeHeader, "true")
+	}
+}
+
+func removeConditions(h http.Header) {
+	for _, name := range archive.Conditions() {
+		h.Del(name)
+	}
+	h.Del(swift.BackendVersionID)
+}
+
+// conditional reports whether the write has conditions. They apply to the link and not to the version,
+// which is written first and must be removed if the link is rejected.
+func (o *objectRequest) conditional() bool { return archive.Conditional(o.req.Header) }
+
+const (
+	// maxClockWait is how long a conditional write waits for this proxy's clock to pass the
+	// timestamp of the object.
+	maxClockWait = time.Second
+	// idJitter is the number of ticks over which ids are spread that cannot be taken from the clock.
+	idJitter = 256
+)
+
+// orderAfter chooses the id of a conditional write's version, which must be newer than the object
+// on which the condition holds. The proxy app refuses the link if it is not, so the id has to be
+// after cur even if another proxy's clock is ahead.
+func (o *objectRequest) orderAfter(ctx context.Context, cur currentState) {
+	lead := cur.modified.Time().Sub(o.mover.Clock.Now())
+	if given, err := swift.ParseTimestamp(o.req.Header.Get("X-Timestamp")); err == nil {
+		if lead <= maxClockWait || given.After(cur.modified) { // otherwise retries would be refused until the clock has caught up
+			o.req.Header.Set(swift.BackendVersionID, given.VersionID().Internal())
+		}
+		return
+	}
+	if lead <= maxClockWait {
+		_ = host.Sleep(ctx, lead) // the write itself notices a disconnect
+	}
+	id, last := o.mover.Now(), cur.modified
+	if !id.After(last) {
+		// Concurrent writes must not share an id: the one that loses deletes its version. The next tick is that of a rewrite.
+		id = o.idsAhead.Next(swift.NewTimestamp(last.Ticks()+2+rand.Int64N(idJitter), 0).Time())
+	}
+	o.req.Header.Set("X-Timestamp", id.Internal())
+	o.req.Header.Set(swift.BackendVersionID, id.Internal())
+}
+
+// rollBackVersion removes a version whose link was definitely rejected. If the outcome is
+// unknown, the version is kept, because it may be current. It returns the response for the
+// client: resp, or 503 if a rejected version may remain.
+func (o *objectRequest) rollBackVersion(ctx context.Context, id swift.Timestamp, resp *web.Response) *web.Response {
+	switch resp.Status {
+	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound,
+		http.StatusConflict, http.StatusPreconditionFailed, http.StatusNotImplemented:
+	default:
+		return resp
+	}
+	return o.removeUnlinked(ctx, id, resp)
+}
+
+// removeUnlinked removes a version or delete marker that this request has stored and has not made
+// current. It returns resp, or 503 if the version may remain.
+func (o *objectRequest) removeUnlinked(ctx context.Context, id swift.Timestamp, resp *web.Response) *web.Response {
+	r := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
+	r.Header.Set(swift.BackendAllowReservedNames, "true")
+	objectlock.RollBack(r.Header)
+	if now := o.mover.Clock.Now(); id.Ticks() >= swift.TimestampOf(now).Ticks() { // see orderAfter
+		r.Header.Set("X-Timestamp", swift.TombstoneAfter(id, now).Internal())
+	}
+	deleted := o.next.Serve(ctx, r)
+	if deleted.Discard(); !deleted.OK() && deleted.Status != http.StatusNotFound {
+		resp.Discard()
+		resp = web.NewResponse(http.StatusServiceUnavailable)
+	}
+	if !o.s3() && !o.conditional() {
+		return resp
+	}
+	// A concurrent S3 delete may have made this version current.
+	cur, errResp := o.loadCurrent(ctx)
+	if errResp == nil && (cur.linksTo(id) || o.s3() && cur.absent() && cur.modified.After(id)) {
+		errResp = o.repairLink(ctx)
+	}
+	if errResp != nil { // a rejection would promise that nothing has changed
+		resp.Discard()
+		return errResp
+	}
+	return resp
+}

@@ -1,0 +1,74 @@
+package versioning
+
+import (
+	"context"
+	"net/http"
+
+	"apus/impl/swift"
+	"apus/impl/swift/effect"
+	"apus/impl/versioning/archive"
+	"apus/impl/web"
+)
+
+// linkGuard keeps a link from a client who may not see its version. A read with symlink=get returns the link, which has
+// a copy of the version's metadata, but an ACL that may be outdated. So the version's own ACL decides.
+//
+// All requests of the filter pass through the guard. It does not use the container's settings, which may be
+// from before versioning was enabled.
+type linkGuard struct {
+	next  web.Handler
+	mover *archive.Mover
+}
+
+// Serve passes a request on, and replaces the response with an error if it reveals such a link.
+func (g linkGuard) Serve(ctx context.Context, req *web.Request) *web.Response {
+	if effect.Writes(req.Method) || !req.NeedsPermit() {
+		return g.next.Serve(ctx, req)
+	}
+	client := *req // the next filter may change req
+	resp := g.next.Serve(ctx, req)
+	if resp.Header.Get(targetHeader) == "" {
+		return resp
+	}
+	if denial := g.check(ctx, client, resp.Header); denial != nil {
+		resp.Abandon()
+		return denial
+	}
+	return resp
+}
+
+// check returns an error response if a symlink is the link to a version that the client may not see.
+func (g linkGuard) check(ctx context.Context, client web.Request, symlink http.Header) *web.Response {
+	apiVersion, path, _ := client.Swift()
+	key, permit := effect.TargetOf(path), &client.Meta.Permit
+	if !permit.Guards(key) {
+		return nil
+	}
+	o := (&filter{next: g.next, mover: g.mover}).assumeVersioned(&client, apiVersion, path)
+	id, isLink := o.versionOfTarget(symlink.Get(targetHeader))
+	if !isLink {
+		return nil
+	}
+	version, ok := o.headerOfVersion(ctx, id, symlink)
+	switch {
+	case !ok:
+		return web.NewResponse(http.StatusServiceUnavailable)
+	case !permit.Opens(key, version):
+		return web.NewResponse(http.StatusForbidden)
+	}
+	return nil
+}
+
+// headerOfVersion returns the header of the version to which a link points, or false if it cannot be read.
+// If the version is gone, the link's copy of its metadata stands in.
+func (o *objectRequest) headerOfVersion(ctx context.Context, id string, link http.Header) (http.Header, bool) {
+	at, _ := swift.ParseTimestamp(id) // versionOfTarget has checked it
+	head := o.head(ctx, at)
+	head.Discard()
+	if head.Status == http.StatusNotFound {
+		version := link.Clone()
+		version.Del(versionsSymlinkHeader)
+		return version, true
+	}
+	return head.Header, head.OK()
+}

@@ -1,0 +1,399 @@
+package versioning
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"apus/impl/config"
+	"apus/impl/lib/quorum"
+	"apus/impl/queue/expiry"
+	"apus/impl/swift"
+	"apus/impl/versioning/archive"
+	"apus/impl/web"
+)
+
+// put stores the client's object as a version and links to it.
+func (o *objectRequest) put(ctx context.Context) *web.Response {
+	// Expiry applies to the link. Validate it first, so that an invalid value leaves no
+	// version behind.
+	if err := expiry.NormalizeHeaders(o.req.Header.Clone(), o.mover.Now(), false); err != nil {
+		return web.Plain(http.StatusBadRequest, "%v", err)
+	}
+	cur, errResp := o.archiveCurrent(ctx)
+	if errResp != nil {
+		return errResp
+	}
+	mayRepeat := o.req.Header.Get("X-Timestamp") != ""
+	if o.conditional() {
+		o.orderAfter(ctx, cur)
+	}
+	at, errResp := o.ensureTimestamp()
+	if errResp != nil {
+		return errResp
+	}
+	// A disconnect after the body is fully sent must not cancel the write, or it would leave a
+	// version without a link.
+	putCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	ignoreDisconnect := context.AfterFunc(ctx, cancel)
+	defer ignoreDisconnect()
+	t, errResp := o.putVersion(putCtx, at.VersionID(), ignoreDisconnect)
+	if t.existed && !mayRepeat && (errResp == nil || errResp.OK()) { // another proxy has chosen the same timestamp
+		if errResp != nil {
+			errResp.Discard()
+		}
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	if errResp != nil {
+		return errResp
+	}
+	t.repeatable = mayRepeat
+	ctx = context.WithoutCancel(ctx)
+	resp := o.link(ctx, t)
+	if !resp.OK() {
+		return resp
+	}
+	lost := resp.Status == http.StatusAccepted
+	if errResp = o.checkLink(ctx, t.id, lost); lost && !o.s3() && !mayRepeat {
+		errResp = o.linkIfNewest(ctx, t.id)
+	}
+	if errResp != nil {
+		resp.Discard()
+		return errResp
+	}
+	return resp
+}
+
+// checkVersionWrite consumes the response to a version write. It returns the error response
+// for the client, or nil on success.
+func (o *objectRequest) checkVersionWrite(resp *web.Response) *web.Response {
+	if resp.Status == http.StatusNotFound {
+		resp.Discard()
+		if o.req.Meta.StrictContainers { // the bucket is being deleted, its versions container first
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		return missingVersionsContainer()
+	}
+	if errResp := translateError(resp); errResp != nil {
+		return errResp
+	}
+	resp.Discard()
+	return nil
+}
+
+// target holds the attributes of a version that its link records.
+type target struct {
+	id                       swift.Timestamp
+	etag, bytes, contentType string
+	existed                  bool // an earlier request wrote the version, and may have made it current
+	repeatable               bool // a retry has the same timestamp, and so would lose to a tombstone
+}
+
+// writesOnly returns an authorizer that allows a PUT and leaves other methods to the client's
+// authorizer. The symlink filter thereby reads a static symlink's target with the client's rights.
+func writesOnly(client web.Authorizer) web.Authorizer {
+	return func(ctx context.Context, req *web.Request) *web.Response {
+		if req.Method == http.MethodPut {
+			return nil
+		}
+		return client(ctx, req)
+	}
+}
+
+// allowingHead returns an authorizer that allows a HEAD of one object and leaves the rest to the client's.
+func allowingHead(client web.Authorizer, object swift.Path) web.Authorizer {
+	return func(ctx context.Context, req *web.Request) *web.Response {
+		if _, p, _ := req.Swift(); req.Method == http.MethodHead && p == object {
+			return nil
+		}
+		return client(ctx, req)
+	}
+}
+
+// countingBody counts the bytes of a body whose length may be unknown.
+type countingBody struct {
+	web.Reader
+	n, length  int64
+	onComplete func() bool // called once the entire body has been read
+}
+
+func (c *countingBody) Read(p []byte) (int, error) {
+	n, err := c.Reader.Read(p)
+	if c.n += int64(n); c.n == c.length || err == io.EOF {
+		c.onComplete()
+	}
+	return n, err
+}
+
+// versionUpload returns the PUT of the client's body as a version. The caller sets its Body.
+func (o *objectRequest) versionUpload(id swift.Timestamp) *web.Request {
+	put := o.mover.Request(o.req, http.MethodPut, o.version, o.versionPath(id))
+	put.Source, put.Logged = "", o.req.Logged // validate and log it as the client's own request
+	put.Unmetered = !o.req.Metered()
+	put.Verbatim = o.req.Verbatim
+	if o.req.Authorize != nil && archive.IsStaticSymlink(o.req.Header) {
+		put.Authorize = writesOnly(o.req.Authorize)
+	}
+	put.Header = withoutExpiry(o.req.Header)
+	put.Header.Set(swift.BackendAllowReservedNames, "true")
+	removeConditions(put.Header)
+	put.ContentLength, put.Phases, put.Footers = o.req.ContentLength, o.req.Phases, o.req.Footers
+	return put
+}
+
+// putVersion stores the client's body as a version. It calls onSent once the body has been
+// read.
+func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSent func() bool) (target, *web.Response) {
+	put := o.versionUpload(id)
+	o.markTentative(put.Header)
+	body := &countingBody{Reader: o.req.Body, length: o.req.ContentLength, onComplete: onSent}
+	if body.length == 0 {
+		onSent()
+	}
+	put.Body = body
+	resp := o.next.Serve(ctx, put)
+	if errResp := o.checkVersionWrite(resp); errResp != nil {
+		return target{}, errResp
+	}
+	t := target{id: id, etag: web.BareETag(resp.Header.Get("Etag")), bytes: strconv.FormatInt(body.n, 10)}
+	if resp.Status == http.StatusAccepted { // a repeated PUT with the same timestamp; the body may not have been read
+		t.existed = true
+		head := o.head(ctx, id)
+		switch head.Discard(); {
+		case head.Status == http.StatusNotFound && o.conditional(): // perhaps deleted because the condition failed
+			conflict := web.NewResponse(http.StatusConflict)
+			conflict.Header.Set(swift.BackendCondition, "conflict")
+			return t, conflict
+		case head.Status == http.StatusNotFound && head.Header.Get(swift.BackendTimestamp) == "" &&
+			config.Truth(put.Header.Get(swift.BackendRequireQuorum)): // no tombstone: handoff nodes have the version
+			return t, web.NewResponse(http.StatusServiceUnavailable)
+		case head.Status == http.StatusNotFound && config.Truth(put.Header.Get(FirstAttemptHeader)):
+			return t, superseded()
+		case head.Status == http.StatusNotFound: // deleted since, so there is nothing to link
+			return t, t.addHeaders(web.NewResponse(http.StatusAccepted))
+		case !head.OK():
+			return t, web.NewResponse(http.StatusServiceUnavailable)
+		case config.Truth(put.Header.Get(swift.BackendRequireQuorum)) && !hasETag(head.Header, put.Header.Get("Etag")):
+			return t, superseded() // another write has the same timestamp
+		}
+		t.etag, t.bytes = web.BareETag(head.Header.Get("Etag")), formatLength(head.ContentLength)
+	}
+	if size := put.Header.Get(sloSize); size != "" {
+		t.bytes = size
+	}
+	t.contentType = put.Header.Get("Content-Type")
+	if t.contentType == "" { // the symlink filter has chosen one
+		head := o.head(ctx, id)
+		head.Discard()
+		t.contentType = head.Header.Get("Content-Type")
+	}
+	t.contentType, _, _ = strings.Cut(t.contentType, ";")
+	return t, nil
+}
+
+// hasETag reports whether an object has the ETag that a PUT names, if it names one.
+func hasETag(object http.Header, etag string) bool {
+	return etag == "" || web.BareETag(etag) == web.BareETag(object.Get("Etag"))
+}
+
+// superseded returns the response to a PUT that can only succeed with a later timestamp.
+func superseded() *web.Response {
+	resp := web.NewResponse(http.StatusServiceUnavailable)
+	resp.Header.Set(quorum.SupersededHeader, "true")
+	return resp
+}
+
+// withoutExpiry returns a copy of h without expiry headers. Versions outlive their link.
+func withoutExpiry(h http.Header) http.Header {
+	h = h.Clone()
+	h.Del("X-Delete-At")
+	h.Del("X-Delete-After")
+	return h
+}
+
+// nonLinkHeaders are the headers of an object that its link must not have.
+var nonLinkHeaders = [...]string{
+	"Etag", "X-If-Delete-At", targetAccount, "X-Object-Manifest", "X-Static-Large-Object", sloEtag, sloSize,
+}
+
+// link makes a version current. The client's request becomes the PUT of the link, with the
+// client's metadata and permissions.
+func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
+	at, errResp := o.ensureTimestamp()
+	if errResp != nil {
+		return errResp
+	}
+	req, h := *o.req, o.req.Header
+	for _, name := range nonLinkHeaders {
+		h.Del(name)
+	}
+	o.setLinkHeaders(h, t, at.Link())
+	if h.Del(tentativeHeader); h.Get(swift.BackendVersionID) != "" {
+		h.Set(tentativeHeader, "true")
+	}
+	h.Del("Transfer-Encoding")
+	h.Del("Expect")
+	req.Method, req.Body, req.ContentLength, req.Phases, req.Source = http.MethodPut, http.NoBody, 0, nil, source
+	req.Footers = nil // they describe the version's body
+
+	static := archive.IsStaticSymlink(h) // the symlink filter verifies it again, through the version
+	if static && req.Authorize != nil {
+		req.Authorize = allowingHead(o.req.Authorize, o.versionPath(t.id))
+	}
+	// The version is kept even if the link is rejected, unless this request wrote it under a condition or
+	// as a static symlink, or the bucket has been deleted. Its row would then resurrect the versions container.
+	resp := o.next.Serve(ctx, &req)
+	bucketDeleted := resp.Status == http.StatusNotFound && o.req.Meta.StrictContainers
+	if (o.conditional() || bucketDeleted || static && !t.repeatable && resp.Status/100 == 4) && !t.existed {
+		resp = o.rollBackVersion(ctx, t.id, resp)
+	}
+	return t.addHeaders(resp)
+}
+
+// setLinkHeaders sets the headers for the PUT of a link in h.
+func (o *objectRequest) setLinkHeaders(h http.Header, t target, at swift.Timestamp) {
+	to := o.versionPath(t.id)
+	h.Set("X-Timestamp", at.Internal())
+	h.Set("Content-Type", t.contentType)
+	h.Set(targetHeader, swift.QuotePath(to.Container+"/"+to.Object))
+	h.Set(targetEtag, t.etag)
+	h.Set(targetBytes, t.bytes)
+	for _, mark := range linkFlags {
+		h.Set(mark, "true")
+	}
+}
+
+// addHeaders sets the version's ETag and id on resp.
+func (t *target) addHeaders(resp *web.Response) *web.Response {
+	resp.Header.Set("Etag", t.etag)
+	resp.Header.Set(versionHeader, t.id.Internal())
+	return resp
+}
+
+// delete writes a delete marker, then deletes the link. A null marker replaces the null version.
+func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
+	hasTimestamp := o.req.Header.Get("X-Timestamp") != ""
+	cur, errResp := o.prepareMarker(ctx, null)
+	if errResp != nil {
+		return errResp
+	}
+	id, errResp := o.putMarker(ctx, cur, null, hasTimestamp)
+	if errResp != nil {
+		return errResp
+	}
+	ctx = context.WithoutCancel(ctx) // otherwise the marker could be the newest version of an object that still exists
+	if null {
+		if errResp := o.confirmNullRow(ctx, id); errResp != nil && o.ownsMarker(hasTimestamp) {
+			return o.removeUnlinked(ctx, id, errResp)
+		} else if errResp != nil {
+			return errResp
+		}
+	}
+	resp := o.next.Serve(ctx, o.req)
+	lost := resp.Status == http.StatusConflict
+	switch {
+	case o.conditional() && !resp.OK(), lost && o.s3() && hasTimestamp:
+		return o.rollBackVersion(ctx, id, resp)
+	case resp.Status == http.StatusNotFound && o.bucketDeleted(ctx, o.req, o.path): // the marker would outlive it
+		return o.rollBackVersion(ctx, id, resp)
+	case lost && o.s3() && !hasTimestamp:
+		resp.Discard()
+		resp = web.NewResponse(http.StatusNoContent)
+	case !resp.OK() && resp.Status != http.StatusNotFound:
+		return resp
+	}
+	if errResp := o.checkLink(ctx, id, lost); errResp != nil {
+		resp.Discard()
+		return errResp
+	}
+	resp.Header.Set(versionHeader, id.Internal())
+	resp.Header.Set(swift.BackendContentType, archive.DeleteMarker)
+	if !null {
+		return resp
+	}
+	resp.Header.Set(versionHeader, nullVersion)
+	return o.dropNullsBefore(ctx, id, cur, resp)
+}
+
+// prepareMarker returns the current state, after archiving a plain object that the delete marker does not replace.
+func (o *objectRequest) prepareMarker(ctx context.Context, null bool) (currentState, *web.Response) {
+	if !null {
+		return o.archiveCurrent(ctx)
+	}
+	return o.loadCurrent(ctx)
+}
+
+// putMarker writes the delete marker.
+func (o *objectRequest) putMarker(ctx context.Context, cur currentState, null, hasTimestamp bool) (id swift.Timestamp, errResp *web.Response) {
+	if o.conditional() && !hasTimestamp {
+		o.orderAfter(ctx, cur)
+	} else if o.s3() && !hasTimestamp && cur.modified.Ticks()+1 >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
+		// The clock of the proxy that wrote the object is ahead. The offset beats a concurrent rewrite.
+		o.req.Header.Set("X-Timestamp", swift.NewTimestamp(max(cur.modified.Ticks(), o.mover.Now().Ticks()-1), 0).MovedLink(0).Internal())
+	}
+	at, errResp := o.ensureTimestamp()
+	if errResp != nil {
+		return id, errResp
+	}
+	// A lifecycle rule backdates its DELETE, but a version is noncurrent only from now on. The ID of the marker
+	// stays older than those of the uploads in progress, unless they would replace it anyway.
+	backdated := o.s3() && hasTimestamp
+	id = at.VersionID()
+	if backdated {
+		at = o.mover.Now()
+	}
+	if null {
+		id = at.VersionID()
+	}
+	h := o.markerHeader(id, null)
+	if backdated && !null {
+		h.Set("If-None-Match", "*") // its timestamp would beat a version with that ID
+	}
+	marker := o.mover.PutMarker(context.WithoutCancel(ctx), o.req, o.version, o.versionPath(id), at, h)
+	if marker.Status == http.StatusAccepted && (o.ownsMarker(hasTimestamp) || !hasTimestamp && !o.canShareMarker(ctx, id)) {
+		marker.Discard()
+		return id, web.NewResponse(http.StatusServiceUnavailable)
+	}
+	if o.req.Meta.StrictContainers { // S3 clients would take a 412 for a failed condition
+		return id, o.checkVersionWrite(marker)
+	}
+	if errResp := translateError(marker); errResp != nil {
+		return id, errResp
+	}
+	marker.Discard()
+	return id, nil
+}
+
+// ownsMarker reports whether the DELETE removes its marker if it is rejected. It must then not use a
+// marker that another request has stored. Other DELETEs keep theirs, which a concurrent one may share.
+func (o *objectRequest) ownsMarker(hasTimestamp bool) bool {
+	return o.conditional() || o.s3() && hasTimestamp
+}
+
+// canShareMarker reports whether the version that another request has stored under id can serve as
+// this request's delete marker. The other request must not be conditional, or it could remove the marker again.
+func (o *objectRequest) canShareMarker(ctx context.Context, id swift.Timestamp) bool {
+	head := o.head(ctx, id)
+	head.Discard()
+	return head.OK() && isMarker(head.Header) && head.Header.Get(tentativeHeader) == ""
+}
+
+// post updates the metadata of the link and, if the link targets a version, of that version.
+func (o *objectRequest) post(ctx context.Context) *web.Response {
+	versionPost := o.mover.Request(o.req, http.MethodPost, o.version, o.path)
+	versionPost.Header = withoutExpiry(o.req.Header) // as the client sent them
+	versionPost.Header.Set(swift.BackendAllowReservedNames, "true")
+	resp := o.next.Serve(ctx, o.req)
+	if resp.Status != http.StatusTemporaryRedirect || !config.Truth(resp.Header.Get(versionsSymlinkHeader)) {
+		return resp
+	}
+	versionPost.Path = swift.Unquote(resp.Header.Get("Location"))
+	if _, to, ok := versionPost.Swift(); !ok || to.Account != o.path.Account || to.Container != o.hidden {
+		return resp
+	}
+	resp.Discard()
+	return o.next.Serve(ctx, versionPost)
+}

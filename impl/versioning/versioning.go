@@ -1,0 +1,298 @@
+package versioning
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"golang.org/x/sync/singleflight"
+
+	"apus/impl/client/info"
+	"apus/impl/client/metaupdate"
+	"apus/impl/config"
+	"apus/impl/host"
+	"apus/impl/lib/groupcommit"
+	"apus/impl/lib/keylock"
+	"apus/impl/middleware"
+	"apus/impl/policy"
+	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
+	"apus/impl/versioning/archive"
+	"apus/impl/versioning/record"
+	"apus/impl/web"
+)
+
+const (
+	source = "OV" // identifies sub-requests in logs
+
+	enabledHeader = "X-Versions-Enabled"
+	versionHeader = "X-Object-Version-Id"
+	currentHeader = "X-Object-Current-Version-Id"
+	// StoredHeader gives other filters the id under which a version is stored (see Stored). It
+	// differs from X-Object-Version-Id for the null version, and is absent for a plain object.
+	StoredHeader = "X-Backend-Stored-Version-Id"
+	// FirstAttemptHeader marks a PUT whose X-Timestamp no earlier attempt has had. What is stored under that
+	// version ID then belongs to another write.
+	FirstAttemptHeader = "X-Backend-First-Attempt"
+	// ExpiringHeader is the time at which a lifecycle rule was about to delete a version. The rule sets it and
+	// then reads the link; restore writes the link and then reads it. So at least one of them sees the other.
+	ExpiringHeader = metaupdate.LifecyclePrefix + "Expiring"
+	// NoncurrentHeader makes an S3 DELETE of a version or delete marker fail with 412 if that is the current one.
+	NoncurrentHeader = "X-Backend-Only-Noncurrent"
+
+	enabledSysmeta        = "X-Container-Sysmeta-Versions-Enabled"
+	locationSysmeta       = "X-Container-Sysmeta-Versions-Container"
+	versionsSymlinkHeader = "X-Object-Sysmeta-Versions-Symlink"
+
+	bytesHeader = "X-Container-Bytes-Used"
+
+	// Headers of the symlink filter.
+	targetHeader        = "X-Symlink-Target"
+	targetAccount       = "X-Symlink-Target-Account"
+	storedTarget        = "X-Object-Sysmeta-Symlink-Target"
+	targetEtag          = "X-Object-Sysmeta-Symlink-Target-Etag"
+	targetBytes         = "X-Object-Sysmeta-Symlink-Target-Bytes"
+	symloopExtendHeader = "X-Object-Sysmeta-Symloop-Extend"
+	allowReservedHeader = "X-Object-Sysmeta-Allow-Reserved-Names"
+
+	// Headers of the slo filter.
+	sloEtag = "X-Object-Sysmeta-Slo-Etag"
+	sloSize = "X-Object-Sysmeta-Slo-Size"
+
+	// listingEtag overrides the ETag in the container update of an object or link.
+	listingEtag = "X-Object-Sysmeta-Container-Update-Override-Etag"
+
+	// nullVersion is the id of an object written while versioning was off.
+	nullVersion = "null"
+)
+
+var (
+	// linkFlags are set in the header of a link.
+	linkFlags = [...]string{versionsSymlinkHeader, symloopExtendHeader, allowReservedHeader, swift.BackendAllowReservedNames}
+	// symlinkHeaders are those with which clients and filters describe a symlink's target.
+	symlinkHeaders = [...]string{targetHeader, targetAccount, "X-Symlink-Target-Etag", "X-Symlink-Target-Bytes"}
+)
+
+type filter struct {
+	next     web.Handler
+	mover    *archive.Mover
+	policies *policy.Set
+	limits   *swift.Limits
+	idsAhead swift.Stamps // version ids that are ahead of the clock
+	keys     keylock.Map  // keeps this proxy's commits to one record from competing
+	copies   singleflight.Group
+	intents  groupcommit.Batcher[record.Intent]
+}
+
+var _ web.Handler = (*filter)(nil)
+
+// New builds the filter.
+func New(env *middleware.Env) web.Filter {
+	return func(next web.Handler) web.Handler {
+		f := newFilter(next, env.Swift, clockOf(env))
+		return fence{f, f}
+	}
+}
+
+func clockOf(env *middleware.Env) host.Clock {
+	if env.Host == nil {
+		return nil
+	}
+	return env.Host.Clock
+}
+
+func newFilter(next web.Handler, sw *config.Swift, clock host.Clock) *filter {
+	mover := &archive.Mover{Next: next, Source: source, MaxFileSize: sw.Limits.MaxFileSize, Reserved: true, Clock: clock}
+	return &filter{next: linkGuard{next, mover}, mover: mover, policies: sw.Policies, limits: &sw.Limits}
+}
+
+// Serve handles account listings and container and object requests of the client API.
+func (f *filter) Serve(ctx context.Context, client *web.Request) *web.Response {
+	version, path, ok := client.Swift()
+	if !ok || !client.ValidVersion(version) {
+		return f.next.Serve(ctx, client)
+	}
+	switch {
+	case path.IsAccount() && client.Method == http.MethodGet && !client.Meta.S3Versioning: // ListBuckets shows no usage
+		return f.serveAccountListing(ctx, client, path)
+	case path.IsAccount():
+		return f.next.Serve(ctx, client)
+	case path.IsContainer():
+		return f.serveContainer(ctx, client, version, path)
+	}
+	return f.serveObject(ctx, client, version, path)
+}
+
+// serveObject dispatches an object request according to the container's settings.
+func (f *filter) serveObject(ctx context.Context, client *web.Request, version string, path swift.Path) *web.Response {
+	if key, id, ok := keyOfVersion(path); ok && client.Method == http.MethodPost {
+		return f.postVersion(ctx, client, version, key, id)
+	}
+	bucket := f.settings(ctx, client, path)
+	writes := client.Method == http.MethodPut || client.Method == http.MethodDelete || client.Method == http.MethodPost || rewrites(client)
+	switch {
+	case bucket.Status >= 500 && (writes || mayReadVersion(client)): // the proxy app's own lookup could succeed, and it would serve the link
+		return web.NewResponse(http.StatusServiceUnavailable)
+	case writes && bucket.VersionsContainer() == "" && info.Strong(client, bucket) && !strings.Contains(path.Container, reserved):
+		return f.whileUnversioned(ctx, client, path.Parent(), func() *web.Response { return f.serveKey(ctx, client, version, path, bucket) })
+	}
+	return f.serveKey(ctx, client, version, path, bucket)
+}
+
+// mayReadVersion reports whether the response to a read can depend on the versioning of its container.
+func mayReadVersion(req *web.Request) bool {
+	if req.Query().Get("version-id") != "" {
+		return true
+	}
+	return req.Method != http.MethodOptions && req.Header[swift.BackendUnlisted] == nil
+}
+
+// postVersion serves the POST with which a filter changes the metadata of a version.
+func (f *filter) postVersion(ctx context.Context, client *web.Request, version string, key swift.Path, id swift.Timestamp) *web.Response {
+	if !f.policies.HasStrong() || client.Header[swift.BackendAllowReservedNames] == nil {
+		return f.next.Serve(ctx, client)
+	}
+	if denial := info.AuthorizeWrite(ctx, f.next, client); denial != nil {
+		return denial
+	}
+	bucket := info.Container(ctx, f.next, client, key.Account, key.Container)
+	switch s, errResp := f.newRequest(client, version, key, bucket).strong(ctx, bucket); {
+	case errResp != nil:
+		return errResp
+	case s != nil:
+		return s.serve(ctx, id.Internal(), id)
+	case bucket.Status >= http.StatusInternalServerError:
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return f.next.Serve(ctx, client)
+}
+
+func (f *filter) newRequest(client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *objectRequest {
+	req := *client
+	req.Header = client.Header.Clone()
+	if req.Header.Get(targetHeader) == "" { // the others then mean nothing, but the link to the version would get them
+		for _, name := range symlinkHeaders[1:] {
+			delete(req.Header, name)
+		}
+	}
+	o := &objectRequest{filter: f, req: &req, version: version, path: path, hidden: bucket.VersionsContainer()}
+	if p := f.policies.ByIndex(bucket.PolicyIndex); p != nil {
+		o.coded = p.EC != nil
+	}
+	o.mayBeSuspended, o.lockedBucket = !enabled(bucket) || bucket.Unconfirmed, bucket.Sysmeta[objectlock.BucketKey] != ""
+	return o
+}
+
+// enabled reports whether new writes to a bucket get version IDs.
+func enabled(bucket *info.ContainerInfo) bool {
+	return config.Truth(bucket.Sysmeta["versions-enabled"])
+}
+
+// serveKey chooses the protocol for a request: none, the record of a strong policy, or the steps of an eventual one.
+func (f *filter) serveKey(ctx context.Context, client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *web.Response {
+	id := client.Query().Get("version-id")
+	if id == "" && bucket.VersionsContainer() == "" && !rewrites(client) {
+		return f.serveUnversioned(ctx, client, version, path)
+	}
+	o := f.newRequest(client, version, path, bucket)
+	if denial := o.authorize(ctx, id); denial != nil {
+		return denial
+	}
+	at, errResp := o.parseVersionID(ctx, id)
+	if errResp != nil {
+		return errResp
+	} else if client.Method == http.MethodOptions && id != "" { // the response depends only on the container's settings
+		return f.next.Serve(ctx, o.req)
+	}
+	switch s, errResp := o.strong(ctx, bucket); {
+	case errResp != nil:
+		return errResp
+	case s != nil:
+		return s.serve(ctx, id, at)
+	case rewrites(client):
+		return o.rewrite(ctx, at)
+	case id != "":
+		return o.serveVersionID(ctx, id, at, enabled(bucket))
+	}
+	return o.serveCurrent(ctx, client, bucket)
+}
+
+// serveCurrent serves a request without a version-id in an eventually consistent policy.
+func (o *objectRequest) serveCurrent(ctx context.Context, client *web.Request, bucket *info.ContainerInfo) *web.Response {
+	req, enabled := o.req, enabled(bucket)
+	switch {
+	case req.Method == http.MethodPut && enabled:
+		return o.put(ctx)
+	case req.Method == http.MethodPut && o.s3() && bucket.Unconfirmed: // it would replace an archived null version
+		return web.NewResponse(http.StatusServiceUnavailable)
+	case req.Method == http.MethodPut && o.s3():
+		return o.putSuspended(ctx)
+	case req.Method == http.MethodDelete && (enabled || o.s3()):
+		return o.delete(ctx, !enabled)
+	case req.Method == http.MethodPut, req.Method == http.MethodDelete:
+		return o.next.Serve(ctx, client)
+	case req.Method == http.MethodPost:
+		return o.post(ctx)
+	case o.s3():
+		return o.addVersionHeaders(o.readCurrent(ctx, func(ctx context.Context) *web.Response { return o.forRepair().repairLink(ctx) }))
+	}
+	return o.addVersionHeaders(o.next.Serve(ctx, req))
+}
+
+// objectRequest is a client's request for an object in a container that is or was versioned.
+// The header of req is a private copy.
+type objectRequest struct {
+	*filter
+	req     *web.Request
+	version string // of the API
+	path    swift.Path
+	hidden  string // the versions container; empty if there never was one
+	// mayBeSuspended reports that a concurrent PUT may store a plain object.
+	mayBeSuspended bool
+	// coded and lockedBucket report that the container is erasure-coded, and that it has Object Lock.
+	coded, lockedBucket bool
+}
+
+// s3 reports whether the request gets Amazon's semantics.
+func (o *objectRequest) s3() bool { return o.req.Meta.S3Versioning }
+
+// versionPath returns the path at which a version is stored.
+func (o *objectRequest) versionPath(id swift.Timestamp) swift.Path {
+	return swift.Path{Account: o.path.Account, Container: o.hidden, Object: versionName(o.path.Object, id)}
+}
+
+// ensureTimestamp returns the request's X-Timestamp, setting it first if it is missing.
+func (o *objectRequest) ensureTimestamp() (swift.Timestamp, *web.Response) {
+	if v := o.req.Header.Get("X-Timestamp"); v != "" {
+		t, err := swift.ParseTimestamp(v)
+		if err != nil {
+			return t, web.Plain(http.StatusBadRequest, "X-Timestamp should be a UNIX timestamp float value; was %q", v)
+		}
+		return t, nil
+	}
+	t := o.mover.Now()
+	o.req.Header.Set("X-Timestamp", t.Internal())
+	return t, nil
+}
+
+// translateError returns nil if a sub-request succeeded, and otherwise the error response for
+// the client. Client errors other than 404, and 507, are passed through.
+func translateError(resp *web.Response) *web.Response {
+	switch {
+	case resp.OK():
+		return nil
+	case resp.Status == http.StatusNotFound:
+		resp.Discard()
+		return web.NewResponse(http.StatusPreconditionFailed)
+	case resp.Status/100 == 4, resp.Status == http.StatusInsufficientStorage:
+		return resp
+	}
+	resp.Discard()
+	return web.NewResponse(http.StatusServiceUnavailable)
+}
+
+// missingVersionsContainer returns the response for a versions container that does not exist.
+func missingVersionsContainer() *web.Response {
+	return web.Plain(http.StatusInternalServerError,
+		"The versions container does not exist. You may want to re-enable object versioning.")
+}
