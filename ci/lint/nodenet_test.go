@@ -14,7 +14,7 @@ var plainNetUsers = map[string]string{
 	"impl/host":                  "it defines NodeNet",
 	"impl/client/nodetls":        "it implements NodeNet",
 	"impl/client/keystone":       "Keystone",
-	"impl/client/notifier":       "the message broker",
+	"impl/client/oslomessaging":  "the message broker",
 	"impl/client/target":         "the targets of event notifications",
 	"impl/cluster/agent":         "its own listeners, joining, and checking that a port is open",
 	"impl/container/syncer":      "the proxies of other clusters",

@@ -12,7 +12,7 @@ import (
 
 	"apus/impl/config"
 	"apus/impl/db/broker"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/db/server"
 	"apus/impl/db/store"
 	"apus/impl/event"
@@ -31,7 +31,7 @@ var _ web.Handler = (*Server)(nil)
 // replication_server.
 func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (*Server, error) {
 	s := &Server{server.New("account-server", h, sw, opts, ev)}
-	repl := replication.New(h, s.Pool, s.Devices(), broker.AccountsDir)
+	repl := replicatorrpc.New(h, s.Pool, s.Devices(), broker.AccountsDir)
 	s.SetMethods(map[string]server.Method{
 		http.MethodPut: s.put, http.MethodPost: s.post, http.MethodGet: s.get,
 		http.MethodHead: s.head, http.MethodDelete: s.delete,

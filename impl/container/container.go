@@ -20,7 +20,7 @@ import (
 	"apus/impl/container/syncstore"
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/db/server"
 	"apus/impl/db/store"
 	"apus/impl/db/voters"
@@ -40,7 +40,7 @@ type Server struct {
 	accounts    *backend.Client
 	syncTo      *syncCheck
 	syncStore   *syncstore.Store
-	replication *replication.Server
+	replication *replicatorrpc.Server
 
 	savedHeaders map[string]bool
 	reservations *reservations
@@ -89,7 +89,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, ev *event.Sink) (
 	}
 	s.readOnly = devices.ReadOnlyCheck{Host: h, ReclaimAge: opts.Sibling("container-replicator").Seconds("reclaim_age", 7*24*time.Hour)}
 	s.syncStore = syncstore.New(h.FS, s.Devices())
-	s.replication = replication.New(h, s.Pool, s.Devices(), broker.ContainersDir)
+	s.replication = replicatorrpc.New(h, s.Pool, s.Devices(), broker.ContainersDir)
 	methods := map[string]server.Method{
 		http.MethodPut: s.put, http.MethodPost: s.post, http.MethodGet: s.get,
 		http.MethodHead: s.head, http.MethodDelete: s.delete,

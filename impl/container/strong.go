@@ -15,7 +15,7 @@ import (
 
 	"apus/impl/db/broker"
 	"apus/impl/db/merge"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/db/server"
 	"apus/impl/db/store"
 	"apus/impl/db/voters"
@@ -183,8 +183,8 @@ func (s *Server) listIfUnchanged(ctx context.Context, req *web.Request, q server
 
 // exported is the body of an import: some rows of a replica, or else its existence and settings.
 type exported struct {
-	Rows     []broker.Item     `json:"rows,omitempty"`
-	Settings *replication.Sync `json:"settings,omitempty"`
+	Rows     []broker.Item       `json:"rows,omitempty"`
+	Settings *replicatorrpc.Sync `json:"settings,omitempty"`
 }
 
 // export responds with the rows whose names the body lists, or with the settings if it lists none.
@@ -218,9 +218,9 @@ func (s *Server) export(ctx context.Context, req *web.Request) *web.Response {
 				err = swift.E("container.EXPORT", req.Path, swift.Conflict, fmt.Errorf("some of %d rows have moved", len(names)))
 			}
 		default:
-			out.Settings = &replication.Sync{
+			out.Settings = &replicatorrpc.Sync{
 				ID: info.ID, CreatedAt: info.CreatedAt, PutTimestamp: info.PutTimestamp, DeleteTimestamp: info.DeleteTimestamp,
-				Policy: &replication.SyncPolicy{StatusChangedAt: info.StatusChangedAt, Count: info.Count, Index: info.Policy},
+				Policy: &replicatorrpc.SyncPolicy{StatusChangedAt: info.StatusChangedAt, Count: info.Count, Index: info.Policy},
 			}
 			out.Settings.Metadata, err = x.Metadata()
 		}
@@ -267,7 +267,7 @@ func (s *Server) importState(ctx context.Context, req *web.Request) *web.Respons
 }
 
 // adopt merges the settings of another replica, and first creates the database if it is missing.
-func (s *Server) adopt(ctx context.Context, b *store.Container, other replication.Sync) error {
+func (s *Server) adopt(ctx context.Context, b *store.Container, other replicatorrpc.Sync) error {
 	err := s.replication.Adopt(ctx, b, other)
 	if !swift.Is(err, swift.NotFound) {
 		return err

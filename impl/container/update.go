@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"apus/impl/db/broker"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/db/server"
 	"apus/impl/db/store"
 	"apus/impl/lib/groupcommit"
@@ -93,7 +93,7 @@ func (s *Server) putShards(ctx context.Context, req *web.Request, c writeRequest
 		return errResp
 	}
 	defer leave()
-	ranges, err := replication.ParseShardRanges(body)
+	ranges, err := replicatorrpc.ParseShardRanges(body)
 	if err != nil {
 		return web.Escaped(http.StatusBadRequest, "Invalid body: "+err.Error())
 	}

@@ -23,7 +23,7 @@ func invariantBugs() []Mutant {
 		foundBy("crash-points", "redo-log-removes-segments-not-done", "of several write-ahead log segments that cannot be replayed, only the last one is kept", "object-node/order",
 			Edit{"impl/storage/redolog/recover.go", "failed.err, complete = err, min(complete, i)", "failed.err, complete = err, i"}),
 		short(foundBy("divergent-replicas", "adopted-policy-forgets-misplaced-rows", "objects stay in their container's previous policy after the container adopts another replica's policy", "healed rows/ghost",
-			Edit{"impl/db/replication/sync.go", "\t\tif err := x.AdoptPolicy(policy, since); err != nil {\n\t\t\treturn err\n\t\t}\n" +
+			Edit{"impl/db/replicatorrpc/sync.go", "\t\tif err := x.AdoptPolicy(policy, since); err != nil {\n\t\t\treturn err\n\t\t}\n" +
 				"\t\treturn x.RequeueMisplaced()\n", "		return x.AdoptPolicy(policy, since)\n"})),
 		foundBy("backend-api", "large-object-size-lost-at-second-type-change", "a large object is listed with the size of its manifest after its content type was changed twice", "servers/answer",
 			Edit{"impl/object/post.go", "swift.SplitSwiftBytes(f.DataMetadata[diskfile.KeyContentType])", "swift.SplitSwiftBytes(f.Metadata[diskfile.KeyContentType])"}),

@@ -60,7 +60,7 @@ func repairBugs() []Mutant {
 				"		_ = x.send(ctx, 0, \"merge_items\", items, x.info.ID)\n"}),
 		// Each side sends its metadata to the other, so both directions must be broken.
 		inCases("mode=budget consistency=eventual features=swift", "database-metadata-not-merged", "container metadata that a replica missed is never replicated to it (#1570118)",
-			Edit{"impl/db/replication/sync.go", "	if len(call.Metadata) > 0 {\n", "	if len(call.Metadata) > 1<<20 {\n"},
+			Edit{"impl/db/replicatorrpc/sync.go", "	if len(call.Metadata) > 0 {\n", "	if len(call.Metadata) > 1<<20 {\n"},
 			Edit{"impl/db/replicator/peer.go", "	if len(a.metadata) == 0 || ", "	if len(a.metadata) < 1<<20 || "}),
 		inCases("mode=budget consistency=eventual", "remade-container-stays-deleted", "a replica that missed the deletion and recreation of a container merges only the deletion (#1292784)",
 			Edit{"impl/db/broker/identity.go", "put_timestamp = MAX(?, put_timestamp)", "put_timestamp = MAX(MIN(?, ''), put_timestamp)"}),

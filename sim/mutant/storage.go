@@ -112,7 +112,7 @@ func crashPointBugs() []Mutant {
 			Name: "received-database-not-durable", Bug: "a database that a replicator copies in full is renamed into place before it is durable",
 			Scenario: "backend", Options: map[string]string{"subject": "containers"}, Property: "copies/lost",
 			Edits: []Edit{
-				{"impl/db/replication/receive.go", "		if serr := f.Sync(); serr != nil {\n", "		if serr := error(nil); serr != nil {\n"},
+				{"impl/db/replicatorrpc/receive.go", "		if serr := f.Sync(); serr != nil {\n", "		if serr := error(nil); serr != nil {\n"},
 				{"impl/db/store/receive.go", "	return r.Sync()\n", "	return nil\n"},
 			},
 		}, {

@@ -24,7 +24,7 @@ var Packages = []string{
 	"impl/db/broker", "impl/db/server", "impl/db/sqlitevfs", "impl/db/store",
 	"impl/container", "impl/container/reconciler", "impl/container/syncer", "impl/container/syncstore",
 	"impl/container/updater",
-	"impl/db/auditor", "impl/db/replication", "impl/db/replicator",
+	"impl/db/auditor", "impl/db/replicatorrpc", "impl/db/replicator",
 	"impl/storage/diskfile",
 	"impl/object/expirer", "impl/queue/expiry",
 	"impl/lib/groupcommit", "impl/db/misplaced",

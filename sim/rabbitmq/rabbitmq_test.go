@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/client/notifier"
+	"apus/impl/client/oslomessaging"
 	"apus/impl/host"
 	"apus/impl/middleware/filtertest"
 	simnet "apus/sim/net"
@@ -20,7 +20,7 @@ func TestContract(t *testing.T) {
 	rabbitmqtest.Contract(t, func(t *testing.T, test func(*testing.T, rabbitmqtest.Service)) {
 		synctest.Test(t, func(t *testing.T) {
 			network := simnet.New(rand.New(rand.NewPCG(1, 2)), simnet.Config{})
-			broker := notifier.Broker{Addr: "10.0.0.1:5672", Username: "swift", Password: "right-password"}
+			broker := oslomessaging.Broker{Addr: "10.0.0.1:5672", Username: "swift", Password: "right-password"}
 			s := rabbitmq.New(network.Process("rabbitmq", "10.0.0.1"), broker.Addr,
 				rabbitmq.Config{Username: broker.Username, Password: broker.Password, VirtualHost: "/"})
 			stop, err := s.Start()

@@ -12,7 +12,7 @@ import (
 
 	"apus/ci/interop/peer"
 	"apus/ci/openstack"
-	"apus/impl/client/notifier"
+	"apus/impl/client/oslomessaging"
 	"apus/impl/config"
 	"apus/sim/pki"
 	"apus/sim/rabbitmq/rabbitmqtest"
@@ -44,7 +44,7 @@ func startRabbitMQ(t *testing.T) *rabbit {
 	port, epmd, distribution, cookie := freePort(t), freePort(t), freePort(t), rand.Text()
 	r := &rabbit{dir: t.TempDir(), tlsAddr: "127.0.0.1:" + freePort(t),
 		Host: openstack.Host(), VirtualHost: "/swift",
-		Broker: notifier.Broker{Addr: "127.0.0.1:" + port, Username: "swift", Password: "broker:pass@word,1"},
+		Broker: oslomessaging.Broker{Addr: "127.0.0.1:" + port, Username: "swift", Password: "broker:pass@word,1"},
 		SetBlocked: func(blocked bool) {
 			watermark := map[bool]string{true: "0.0", false: "0.4"}[blocked]
 			command(t, "/usr/lib/erlang/bin/erl_call", "-address", "127.0.0.1:"+distribution, "-c", cookie,
@@ -100,7 +100,7 @@ func testConsumers(t *testing.T, r *rabbit) {
 	} {
 		file, err := config.Parse(fmt.Sprintf("[test]\nswift_dir = %s\nurl = %s\ncontrol_exchange = %s\ntopic = %[3]s", r.dir, url, name), "test.conf")
 		require.NoError(t, err)
-		cfg, err := notifier.ReadConfig(r.Host.FS, file.Section("test"))
+		cfg, err := oslomessaging.ReadConfig(r.Host.FS, file.Section("test"))
 		require.NoError(t, file.Join(err))
 		cfg.QueueSize = 1
 		sender := rabbitmqtest.Start(t, r.Host, cfg)

@@ -10,8 +10,8 @@ import (
 	"apus/impl/assert"
 	"apus/impl/container/syncstore"
 	"apus/impl/db/broker"
-	"apus/impl/db/replication"
 	"apus/impl/db/replicator"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/db/store"
 	"apus/impl/host"
 	"apus/impl/rare"
@@ -242,7 +242,7 @@ func (c *cleaving) bulkLoad(ctx context.Context, copyTo func(add func([]broker.I
 
 // copyPeerRows copies the rows that only other replicas have. It fails unless that covers a majority.
 func (c *cleaving) copyPeerRows(ctx context.Context) error {
-	rows := broker.RowRange{Lower: max(c.shard.Lower, c.own.Lower), Upper: c.shard.Upper, Limit: min(c.rowBatch, replication.MaxRowsPage)}
+	rows := broker.RowRange{Lower: max(c.shard.Lower, c.own.Lower), Upper: c.shard.Upper, Limit: min(c.rowBatch, replicatorrpc.MaxRowsPage)}
 	if c.shard.Reaches(c.own.Upper) {
 		rows.Upper = c.own.Upper
 	}
@@ -254,9 +254,9 @@ func (c *cleaving) copyPeerRows(ctx context.Context) error {
 	// A peer that learned of this epoch without the deletions would take earlier shards for its ranges.
 	news := append(slices.DeleteFunc(slices.Clone(c.others), func(r broker.ShardRange) bool { return r.Deleted == 0 }), c.own, c.shard)
 	for _, node := range c.peers() {
-		call := replication.GetRows{Ranges: news}
+		call := replicatorrpc.GetRows{Ranges: news}
 		fetch := func(ctx context.Context, page broker.RowRange) ([]broker.Item, error) {
-			call.RowQuery = replication.RowQuery{RowRange: page, Hash: c.from.info.Hash, Points: c.from.points}
+			call.RowQuery = replicatorrpc.RowQuery{RowRange: page, Hash: c.from.info.Hash, Points: c.from.points}
 			items, err := c.session.FetchRows(ctx, c.home(), node, call)
 			rare.PeerRowsCleaved.HitIf(len(items) > 0)
 			call.Ranges = nil // the peer has them now

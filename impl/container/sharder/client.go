@@ -17,7 +17,7 @@ import (
 	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/db/broker"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/lib/panics"
 	"apus/impl/lib/quorum"
 	"apus/impl/ring"
@@ -182,7 +182,7 @@ func (v *visit) rangesOfRoot(ctx context.Context, lower, upper string, oneReplic
 	}
 	var all []broker.ShardRange
 	for _, body := range r.bodies {
-		ranges, err := replication.ParseShardRanges(body)
+		ranges, err := replicatorrpc.ParseShardRanges(body)
 		if err != nil {
 			return nil, err
 		}

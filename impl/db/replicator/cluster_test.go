@@ -20,7 +20,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/container"
 	"apus/impl/db/broker"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/db/store"
 	"apus/impl/host"
 	"apus/impl/host/real"
@@ -177,9 +177,9 @@ func (n *node) start() {
 	})
 	if n.rsyncOnly {
 		handler = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
-			require.NotContains(n.t, req.Header, replication.IDHeader)
+			require.NotContains(n.t, req.Header, replicatorrpc.IDHeader)
 			resp := app.Serve(ctx, req)
-			resp.Header.Del(replication.AcceptHeader)
+			resp.Header.Del(replicatorrpc.AcceptHeader)
 			return resp
 		})
 	}

@@ -5,7 +5,7 @@ import (
 
 	"apus/impl/db/broker"
 	"apus/impl/db/misplaced"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/storage/health"
 	"apus/impl/swift"
 )
@@ -44,7 +44,7 @@ func (x *peer) exchangeShards(ctx context.Context, peerHasRanges bool) bool {
 			return false
 		}
 		if resp.OK() {
-			if theirs, err = replication.ParseShardRanges(text); err == nil {
+			if theirs, err = replicatorrpc.ParseShardRanges(text); err == nil {
 				err = c.MergeRemoteShardRanges(ctx, theirs, x.addr())
 			}
 			if err != nil {

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"apus/impl/client/backend"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/db/store"
 	"apus/impl/lib/panics"
 	"apus/impl/ring"
@@ -97,7 +97,7 @@ func (p *pass) findDevices(ctx context.Context) error {
 func (p *pass) cleanTmp(dir string) {
 	for _, name := range p.list(dir) {
 		file := path.Join(dir, name)
-		if p.isOlder(file, p.reclaimAge) || strings.HasSuffix(name, replication.PartSuffix) && p.isOlder(file, leftoverAge) ||
+		if p.isOlder(file, p.reclaimAge) || strings.HasSuffix(name, replicatorrpc.PartSuffix) && p.isOlder(file, leftoverAge) ||
 			strings.HasSuffix(name, copySuffix) && p.abandoned(file) {
 			_ = p.host.FS.Remove(file) // the next pass tries again
 		}

@@ -14,7 +14,7 @@ import (
 
 	"apus/impl/client/backend"
 	"apus/impl/db/broker"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/perturb"
 	"apus/impl/rare"
 	"apus/impl/ring"
@@ -86,7 +86,7 @@ func (x *peer) send(ctx context.Context, timeout time.Duration, call ...any) boo
 	if err != nil {
 		return false
 	}
-	if id := resp.Header.Get(replication.IDHeader); id != "" {
+	if id := resp.Header.Get(replicatorrpc.IDHeader); id != "" {
 		x.copyID = id
 	}
 	if !resp.OK() {
@@ -108,7 +108,7 @@ func (x *peer) sync(ctx context.Context, info *broker.ReplicationInfo) *syncResp
 	if err != nil {
 		return nil
 	}
-	x.acceptsFiles = resp.Header.Get(replication.AcceptHeader) != ""
+	x.acceptsFiles = resp.Header.Get(replicatorrpc.AcceptHeader) != ""
 	if x.acceptsFiles && x.syncCache != nil {
 		x.syncCache.markApusNode(x.addr())
 	}
@@ -200,7 +200,7 @@ const rowsPerSecond = 2000
 func (x *peer) merge(ctx context.Context, a *syncResponse) error {
 	if a.Policy != nil && x.info.ContainerReplication != nil && *a.Policy != x.info.Policy &&
 		broker.ComparePolicy(x.info.PolicyState(), a.policyState()) > 0 {
-		if err := replication.AdoptPolicy(ctx, x.db.container, *a.Policy, a.StatusChangedAt.timestamp()); err != nil {
+		if err := replicatorrpc.AdoptPolicy(ctx, x.db.container, *a.Policy, a.StatusChangedAt.timestamp()); err != nil {
 			return err
 		}
 	}

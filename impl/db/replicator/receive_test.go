@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/client/backend"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/host"
 )
 
@@ -70,7 +70,7 @@ func TestEndlessFile(t *testing.T) {
 		n.options = "fallocate_reserve = 50%"
 		n.stop()
 		n.start()
-		status, text := n.sendReplicate(io.LimitReader(zeros{}, 200<<20), -1, http.Header{replication.IDHeader: {"x"}})
+		status, text := n.sendReplicate(io.LimitReader(zeros{}, 200<<20), -1, http.Header{replicatorrpc.IDHeader: {"x"}})
 		require.Equal(t, 507, status, text)
 		require.Equal(t, []string{"tmp"}, n.tree())
 	})
@@ -94,7 +94,7 @@ func TestUnusedFileIsRemoved(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, f.Close())
 		send := func(call, content string) int {
-			status, text := n.sendReplicate(strings.NewReader(content), int64(len(content)), http.Header{replication.IDHeader: {"x"}})
+			status, text := n.sendReplicate(strings.NewReader(content), int64(len(content)), http.Header{replicatorrpc.IDHeader: {"x"}})
 			require.Equal(t, 201, status, text)
 			status, _ = n.call(call, "x")
 			require.NotContains(t, n.tree(), "tmp/x", "%s of %.20q: %d", call, content, status)
@@ -129,10 +129,10 @@ func TestPartialFileIsRemoved(t *testing.T) {
 			require.NoError(t, f.Close())
 		}
 		put("whole")
-		put("x.OLD" + replication.PartSuffix)
+		put("x.OLD" + replicatorrpc.PartSuffix)
 		time.Sleep(2 * time.Hour)
-		put("x.NEW" + replication.PartSuffix)
+		put("x.NEW" + replicatorrpc.PartSuffix)
 		n.pass()
-		require.Equal(t, []string{"tmp", "tmp/whole", "tmp/x.NEW" + replication.PartSuffix}, n.tree())
+		require.Equal(t, []string{"tmp", "tmp/whole", "tmp/x.NEW" + replicatorrpc.PartSuffix}, n.tree())
 	})
 }

@@ -8,7 +8,7 @@ import (
 
 	"apus/impl/client/backend"
 	"apus/impl/db/misplaced"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/swift"
 )
 
@@ -38,7 +38,7 @@ func (s *dbTask) followRootPolicy(ctx context.Context) error {
 	s.fingerprint = nil
 	s.host.Log.Info("Changing the storage policy of a shard to that of its root", "db", s.file, "from", now.Policy, "to", policy)
 	// Among replicas the earliest status change wins. With a later one, the peers would undo this.
-	return replication.AdoptPolicy(ctx, s.db.container, policy, swift.NewTimestamp(max(since.Ticks()-1, 0), 0))
+	return replicatorrpc.AdoptPolicy(ctx, s.db.container, policy, swift.NewTimestamp(max(since.Ticks()-1, 0), 0))
 }
 
 // policyOf returns the storage policy of a container as the reconciler determines it.

@@ -18,7 +18,7 @@ import (
 
 	"apus/impl/client/rsync"
 	"apus/impl/db/broker"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/db/store"
 	"apus/impl/host"
 	"apus/impl/perturb"
@@ -102,7 +102,7 @@ func (x *peer) post(ctx context.Context, file io.ReaderAt, size int64) error {
 	sum := md5.New()
 	req := x.request(io.TeeReader(io.NewSectionReader(file, 0, size), sum), size, timeout)
 	req.Header.Set("Content-Type", "application/octet-stream")
-	req.Header.Set(replication.IDHeader, x.info.ID)
+	req.Header.Set(replicatorrpc.IDHeader, x.info.ID)
 	resp, err := x.client.Do(ctx, req)
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 
 	"apus/impl/client/backend"
 	"apus/impl/db/broker"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/db/store"
 	"apus/impl/ring"
 )
@@ -118,18 +118,18 @@ func (s *Session) FetchShardRanges(ctx context.Context, r Replica, node *ring.De
 	case !resp.OK():
 		return nil, x.statusError(resp.Status)
 	}
-	return replication.ParseShardRanges(text)
+	return replicatorrpc.ParseShardRanges(text)
 }
 
 // FetchRows sends a "get_rows" call to the replica of r on another device. It returns no rows if
 // the device has no replica, or if its server does not support the call.
-func (s *Session) FetchRows(ctx context.Context, r Replica, node *ring.Device, call replication.GetRows) ([]broker.Item, error) {
+func (s *Session) FetchRows(ctx context.Context, r Replica, node *ring.Device, call replicatorrpc.GetRows) ([]broker.Item, error) {
 	x := &peer{dbTask: s.task(r), node: node}
 	resp, text, err := x.rpcLimit(ctx, 0, maxRangesSize, "get_rows", append([]broker.ShardRange{}, call.Ranges...), call.RowQuery)
 	if err != nil {
 		return nil, err
 	}
-	unsupported := resp.Header.Get(replication.AcceptHeader) == "" &&
+	unsupported := resp.Header.Get(replicatorrpc.AcceptHeader) == "" &&
 		(resp.Status == http.StatusBadRequest || resp.Status == http.StatusInternalServerError)
 	switch {
 	case unsupported || resp.Status == http.StatusNotFound:

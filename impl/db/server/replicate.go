@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/host"
 	"apus/impl/storage/ballast"
 	"apus/impl/swift"
@@ -28,14 +28,14 @@ func (b *Base) replicate(run Replicate) Method {
 			return web.Plain(http.StatusBadRequest, "Invalid hash %q: must be 32 hexadecimal digits", t.Account)
 		}
 		priority := ballast.Upload
-		if ballast.Enabled(b.Host.FS) && !replication.HasFile(req) {
+		if ballast.Enabled(b.Host.FS) && !replicatorrpc.HasFile(req) {
 			// A row that only one replica has keeps its container from being deleted, but listings need not show it.
 			priority = ballast.Metadata
 		}
-		if errResp := b.checkSpaceFor(t.Device, priority, replication.FileSize(req)); errResp != nil {
+		if errResp := b.checkSpaceFor(t.Device, priority, replicatorrpc.FileSize(req)); errResp != nil {
 			return errResp
 		}
-		if replication.HasFile(req) {
+		if replicatorrpc.HasFile(req) {
 			req.Body = &spaceCheckReader{from: req.Body, full: func() bool { return b.checkSpaceFor(t.Device, ballast.Upload, 0) != nil }}
 		}
 		resp, err := run(ctx, t.Device, t.Partition, t.Account, req)

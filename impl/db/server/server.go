@@ -16,7 +16,7 @@ import (
 
 	"apus/impl/config"
 	"apus/impl/db/broker"
-	"apus/impl/db/replication"
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
@@ -41,7 +41,7 @@ type Base struct {
 	methods     map[string]Method
 	allow       string
 	logged      web.Handler // dispatch, wrapped with the access log
-	bodies      replication.BodyLimiter
+	bodies      replicatorrpc.BodyLimiter
 }
 
 // Method handles one HTTP method.
@@ -53,7 +53,7 @@ func New(name string, h *host.Host, sw *config.Swift, opts *config.Section, ev *
 	cfg := store.ReadConfig(h.FS, opts)
 	b := &Base{
 		Host: h, Swift: sw, Pool: store.NewPool(h, sw.Hasher, cfg, ev), name: name, devices: devices.ReadConfig(opts),
-		replication: opts.Bool("replication_server", true), bodies: replication.NewBodyLimiter(),
+		replication: opts.Bool("replication_server", true), bodies: replicatorrpc.NewBodyLimiter(),
 	}
 	b.admission = devices.Admission{Config: b.devices, FS: h.FS, Log: h.Log}
 	b.logged = accesslog.Wrap(h, opts, name, ev, web.HandlerFunc(b.dispatch))

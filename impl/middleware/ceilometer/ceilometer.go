@@ -41,7 +41,7 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/client/notifier"
+	"apus/impl/client/oslomessaging"
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/middleware"
@@ -51,7 +51,7 @@ import (
 
 type filter struct {
 	clock    host.Clock
-	notifier *notifier.Notifier
+	notifier *oslomessaging.Notifier
 	ignored  *ignoredProjects
 	prefix   string // of account names; empty or ending in an underscore
 	headers  []metadataHeader
@@ -73,7 +73,7 @@ const (
 var _ middleware.Constructor = New
 
 // New reads metadata_headers, reseller_prefix, ignore_projects, nonblocking_notify,
-// send_queue_size, trust_identity_headers, and the options of notifier.ReadConfig and keystone.ReadConfig.
+// send_queue_size, trust_identity_headers, and the options of oslomessaging.ReadConfig and keystone.ReadConfig.
 func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	f := &filter{clock: env.Host.Clock, prefix: opts.String("reseller_prefix", "AUTH_"), beforeAuth: slices.Contains(env.After, "authtoken")}
 	if f.prefix != "" && !strings.HasSuffix(f.prefix, "_") {
@@ -85,7 +85,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		key := "http_header_" + strings.ToLower(strings.ReplaceAll(name, "-", "_"))
 		f.headers = append(f.headers, metadataHeader{strings.ReplaceAll(name, "_", "-"), key})
 	}
-	cfg, err := notifier.ReadConfig(env.Host.FS, opts)
+	cfg, err := oslomessaging.ReadConfig(env.Host.FS, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -93,10 +93,10 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	if f.ignored, err = readIgnoredProjects(env.Host, opts); err != nil {
 		return nil, err
 	}
-	if cfg.Driver == notifier.DriverNoop {
+	if cfg.Driver == oslomessaging.DriverNoop {
 		return func(next web.Handler) web.Handler { return next }, nil
 	}
-	if f.notifier, err = notifier.New(env.Host, env.Events, cfg); err != nil {
+	if f.notifier, err = oslomessaging.New(env.Host, env.Events, cfg); err != nil {
 		return nil, err
 	}
 	env.Lifecycle.OnStart(f.notifier.Start)

@@ -1,5 +1,5 @@
 // Package rabbitmqtest is the contract suite that real and simulated RabbitMQ servers must pass.
-// It drives them with package notifier, and inspects them with a client of its own.
+// It drives them with package oslomessaging, and inspects them with a client of its own.
 package rabbitmqtest
 
 import (
@@ -13,7 +13,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/client/notifier"
+	"apus/impl/client/oslomessaging"
 	"apus/impl/event"
 	"apus/impl/host"
 )
@@ -21,7 +21,7 @@ import (
 // Service is a running server.
 type Service struct {
 	Host        *host.Host
-	Broker      notifier.Broker
+	Broker      oslomessaging.Broker
 	VirtualHost string
 	// SetBlocked raises or clears a resource alarm.
 	SetBlocked func(blocked bool)
@@ -41,10 +41,10 @@ func Contract(t *testing.T, run func(*testing.T, func(*testing.T, Service))) {
 }
 
 // Config returns the configuration of a notifier whose exchange and topic are called name.
-func (s Service) Config(name string) notifier.Config {
-	return notifier.Config{
-		Driver: notifier.DriverMessaging, Exchange: name, Topic: name, QueueSize: 1000,
-		Brokers: []notifier.Broker{s.Broker}, VirtualHost: s.VirtualHost,
+func (s Service) Config(name string) oslomessaging.Config {
+	return oslomessaging.Config{
+		Driver: oslomessaging.DriverMessaging, Exchange: name, Topic: name, QueueSize: 1000,
+		Brokers: []oslomessaging.Broker{s.Broker}, VirtualHost: s.VirtualHost,
 	}
 }
 
@@ -95,19 +95,19 @@ func (s Service) takePayloads(t *testing.T, queue string) (payloads []string) {
 type Sender struct {
 	// Stop stops the notifier. It is also called when the test ends.
 	Stop     func()
-	notifier *notifier.Notifier
+	notifier *oslomessaging.Notifier
 	mu       sync.Mutex
 	log      strings.Builder
 	counts   map[string]int
 }
 
 // Start starts a notifier.
-func Start(t *testing.T, h *host.Host, cfg notifier.Config) *Sender {
+func Start(t *testing.T, h *host.Host, cfg oslomessaging.Config) *Sender {
 	s := &Sender{counts: map[string]int{}}
 	own := *h
 	own.Log = slog.New(slog.NewTextHandler(s, nil))
 	var err error
-	s.notifier, err = notifier.New(&own, &event.Sink{Count: func(e event.Count) {
+	s.notifier, err = oslomessaging.New(&own, &event.Sink{Count: func(e event.Count) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.counts[e.Name] += int(e.Value)

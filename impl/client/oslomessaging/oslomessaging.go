@@ -1,4 +1,4 @@
-// Package notifier sends notifications as the Python library oslo.messaging does: to RabbitMQ,
+// Package oslomessaging sends notifications as the Python library oslo.messaging does: to RabbitMQ,
 // or to the log.
 //
 // Callers never wait. Notifications go into a bounded queue, and are dropped and counted when it
@@ -6,7 +6,7 @@
 // confirmed. A consumer may therefore receive a notification twice, with the same message_id.
 //
 // The counters sent, dropped and errors are emitted under Config.Scope.
-package notifier
+package oslomessaging
 
 import (
 	"context"

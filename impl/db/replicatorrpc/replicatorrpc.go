@@ -1,4 +1,4 @@
-// Package replication implements the server side of database replication: how account and
+// Package replicatorrpc implements the server side of database replication: how account and
 // container servers handle REPLICATE /device/partition/hash. A request body is a JSON list of
 // an operation's name and its arguments:
 //
@@ -40,7 +40,7 @@
 // A 503 in response to "sync" means that the server's replica is about to be removed, provided
 // that all primaries have its contents (see store.Database.RemoveIf). The replicator must
 // neither count on that replica nor send a file in its place.
-package replication
+package replicatorrpc
 
 import (
 	"context"

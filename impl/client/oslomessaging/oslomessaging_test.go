@@ -1,4 +1,4 @@
-package notifier_test
+package oslomessaging_test
 
 import (
 	"crypto/tls"
@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"apus/impl/client/notifier"
+	"apus/impl/client/oslomessaging"
 	"apus/impl/host"
 	"apus/impl/host/memory"
 	"apus/impl/middleware/filtertest"
@@ -28,18 +28,18 @@ const queue = "topic.info"
 type world struct {
 	network *simnet.Network
 	host    *host.Host
-	cfg     notifier.Config
+	cfg     oslomessaging.Config
 }
 
 func newWorld() *world {
 	network, clock := simnet.New(rand.New(rand.NewPCG(1, 2)), simnet.Config{}), filtertest.NewClock(1_800_000_000)
-	return &world{network, &host.Host{Net: network.Process("proxy", "10.0.0.1"), Clock: clock, FS: memory.New(1<<20, clock)}, notifier.Config{
-		PublisherID: "publisher", Driver: notifier.DriverMessaging, Exchange: "swift", Topic: "topic", QueueSize: 100, VirtualHost: "/",
+	return &world{network, &host.Host{Net: network.Process("proxy", "10.0.0.1"), Clock: clock, FS: memory.New(1<<20, clock)}, oslomessaging.Config{
+		PublisherID: "publisher", Driver: oslomessaging.DriverMessaging, Exchange: "swift", Topic: "topic", QueueSize: 100, VirtualHost: "/",
 	}}
 }
 
 func (w *world) addBroker(t *testing.T, ip string, settings *tls.Config) *rabbitmq.Server {
-	b := notifier.Broker{Addr: ip + ":5672", Username: "swift", Password: "hunter2"}
+	b := oslomessaging.Broker{Addr: ip + ":5672", Username: "swift", Password: "hunter2"}
 	s := rabbitmq.New(w.network.Process("rabbitmq", ip), b.Addr, rabbitmq.Config{Username: b.Username, Password: b.Password, VirtualHost: "/", TLS: settings})
 	stop, err := s.Start()
 	require.NoError(t, err)
@@ -62,7 +62,7 @@ func TestFormats(t *testing.T) {
 		w := newWorld()
 		broker := w.addBroker(t, "10.0.0.2", nil)
 		var sender *rabbitmqtest.Sender
-		for _, w.cfg.Driver = range []string{notifier.DriverMessaging, notifier.DriverMessagingV2, notifier.DriverLog} {
+		for _, w.cfg.Driver = range []string{oslomessaging.DriverMessaging, oslomessaging.DriverMessagingV2, oslomessaging.DriverLog} {
 			sender = rabbitmqtest.Start(t, w.host, w.cfg)
 			sender.Send("one")
 			sender.Stop()
@@ -154,7 +154,7 @@ func TestStopDuringOutage(t *testing.T) {
 		time.Sleep(time.Second)
 		watch := host.StartStopwatch()
 		sender.Stop()
-		require.LessOrEqual(t, watch.Elapsed(), notifier.FlushTimeout)
+		require.LessOrEqual(t, watch.Elapsed(), oslomessaging.FlushTimeout)
 		require.Equal(t, 80, sender.Count("dropped"))
 		require.Contains(t, sender.Log(), "count=80")
 	})
