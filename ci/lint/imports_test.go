@@ -8,10 +8,12 @@ import (
 )
 
 // layers orders the top-level directories of impl. A package may import packages of its own directory and
-// of earlier ones.
+// of earlier ones. A name that ends in "/." is one package, without those below it.
 var layers = []string{
-	"assert", "perturb", "swift", "rare", "event", "lib", "host", "ring", "policy", "config", "web", "telemetry", "client", "queue",
-	"storage", "db", "object", "account", "container", "proxy", "middleware", "daemon", "cluster", "tools", "console", "group",
+	"assert", "perturb", "swift", "rare", "event", "lib", "host", "ring", "policy", "config", "web", "telemetry", "s3", "client", "queue",
+	"storage", "db", "multipart", "object", "account", "container", "proxy",
+	"middleware/.", "access", "iam", "bucket", "versioning", "journal", "notify", "replicate", "s3api", "middleware",
+	"daemon", "cluster", "tools", "console", "group",
 }
 
 // An importRule applies to imports of packages under to by files under from. If to ends in
@@ -19,8 +21,11 @@ var layers = []string{
 type importRule struct{ from, to, reason string }
 
 func (r importRule) matches(from, to string) bool {
-	return inTree(from, r.from) && (inTree(to, r.to) || to+"/." == r.to)
+	return inTree(from, r.from) && isNamedBy(to, r.to)
 }
+
+// isNamedBy reports whether a directory is in a tree, or is the package of a name that ends in "/.".
+func isNamedBy(dir, name string) bool { return inTree(dir, name) || dir+"/." == name }
 
 // forbiddenImports apply to all files. The layer order does not imply them.
 var forbiddenImports = []importRule{
@@ -53,13 +58,20 @@ var allowedInTests = []importRule{
 	{"impl/proxy", "impl/middleware/.", "tests build the proxy as a pipeline does, but without filters"},
 	{"impl/proxy", "impl/versioning", "this filter and the proxy delete a bucket together"},
 	{"impl/proxy", "impl/middleware/symlink", "the versioning filter needs it"},
+	{"impl/s3/payload", "impl/middleware/.", "bodies are tested through the proxy that stores them"},
+	{"impl/s3/payload", "impl/proxy", "bodies are tested through the proxy that stores them"},
+	{"impl/s3api", "impl/middleware", "the S3 API is tested in complete pipelines"},
+	{"impl/versioning", "impl/middleware", "versioning is tested with the filters around it"},
 	{"impl/db/replicator", "impl/account", "the replicator is tested against real servers"},
 	{"impl/db/replicator", "impl/container", "the replicator is tested against real servers"},
 }
 
+// testHelpers are packages that only tests import, and that follow the rules for test files.
+var testHelpers = []string{"impl/s3/signature/signtest", "impl/versioning/archivetest"}
+
 // layerOf returns the position of a directory of impl in layers, or -1.
 func layerOf(dir string) int {
-	return slices.IndexFunc(layers, func(name string) bool { return inTree(dir, "impl/"+name) })
+	return slices.IndexFunc(layers, func(name string) bool { return isNamedBy(dir, "impl/"+name) })
 }
 
 // importViolation returns why a file in directory from must not import directory to, or "" if it may.
@@ -92,7 +104,8 @@ func TestImportsPointDown(t *testing.T) {
 			if !ok {
 				continue
 			}
-			if reason := importViolation(s.dir, to, s.test); reason != "" {
+			isForTests := s.test || slices.Contains(testHelpers, s.dir)
+			if reason := importViolation(s.dir, to, isForTests); reason != "" {
 				t.Errorf("%s imports %s: %s", s.name, p, reason)
 			}
 		}
@@ -115,6 +128,9 @@ func TestImportViolation(t *testing.T) {
 		{"impl/web", "impl/middleware/filtertest", true, true},
 		{"impl/web", "impl/middleware/filtertest", false, false},
 		{"impl/db/broker", "impl/container", true, false},
+		{"impl/s3api", "impl/middleware", false, true},
+		{"impl/s3api", "impl/middleware/slo", false, false},
+		{"impl/middleware/tempauth", "impl/access", false, true},
 		{"conformance/s3", "impl/swift", true, false},
 	} {
 		if reason := importViolation(c.from, c.to, c.test); (reason == "") != c.allowed {

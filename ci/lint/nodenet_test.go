@@ -19,6 +19,7 @@ var plainNetUsers = map[string]string{
 	"impl/cluster/agent":         "its own listeners, joining, and checking that a port is open",
 	"impl/container/syncer":      "the proxies of other clusters",
 	"impl/daemon":                "listeners and metrics",
+	"impl/iam":                   "OpenID providers",
 	"impl/middleware":            "memcached, DNS and key servers",
 	"impl/proxy":                 "the machine's addresses, to find the nearest replica",
 	"impl/tools/clustercmd":      "checking that ports are free",
