@@ -24,6 +24,10 @@ const BackendWritten = "X-Backend-Written"
 // BackendVersionLink marks the response to a read that has found the link to a version under its key, and has followed it.
 const BackendVersionLink = "X-Backend-Version-Link"
 
+// BackendKeepListing is set to true in a response by a filter that has formatted the listing itself.
+// The listing_formats filter then passes the listing on unchanged.
+const BackendKeepListing = "X-Backend-Keep-Listing"
+
 // BackendEvent names the event notification of a write whose method does not show it; see package journal.
 const BackendEvent = "X-Backend-Event"
 

@@ -8,6 +8,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -55,7 +56,7 @@ func (o *objectRequest) parseCurrent(resp *web.Response) (cur currentState) {
 	if !resp.OK() {
 		return cur
 	}
-	id, ok := o.versionOfTarget(cmp.Or(resp.Header.Get(targetHeader), resp.Header.Get(storedTarget))) // an internal client may lack the symlink filter
+	id, ok := o.versionOfTarget(cmp.Or(resp.Header.Get(linkmeta.TargetHeader), resp.Header.Get(linkmeta.StoredTarget))) // an internal client may lack the symlink filter
 	if cur.linked = ok && resp.Header.Get(versionsSymlinkHeader) == "true"; cur.linked {
 		cur.id, _ = swift.ParseTimestamp(id) // versionOfTarget has parsed it
 		cur.conditional = resp.Header.Get(tentativeHeader) != ""

@@ -6,6 +6,7 @@ import (
 
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -27,7 +28,7 @@ func (g linkGuard) Serve(ctx context.Context, req *web.Request) *web.Response {
 	}
 	client := *req // the next filter may change req
 	resp := g.next.Serve(ctx, req)
-	if resp.Header.Get(targetHeader) == "" {
+	if resp.Header.Get(linkmeta.TargetHeader) == "" {
 		return resp
 	}
 	if denial := g.check(ctx, client, resp.Header); denial != nil {
@@ -45,7 +46,7 @@ func (g linkGuard) check(ctx context.Context, client web.Request, symlink http.H
 		return nil
 	}
 	o := (&filter{next: g.next, mover: g.mover}).assumeVersioned(&client, apiVersion, path)
-	id, isLink := o.versionOfTarget(symlink.Get(targetHeader))
+	id, isLink := o.versionOfTarget(symlink.Get(linkmeta.TargetHeader))
 	if !isLink {
 		return nil
 	}

@@ -11,7 +11,6 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/config"
-	"apus/impl/middleware/listingformats"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
@@ -40,7 +39,7 @@ func (f *filter) listing(ctx context.Context, req *web.Request, resp *web.Respon
 		if errResp != nil {
 			return errResp
 		}
-		resp.Header.Set(listingformats.KeepHeader, "true")
+		resp.Header.Set(swift.BackendKeepListing, "true")
 		return replaceBody(resp, encodeListing(items))
 	}
 	if all {
@@ -143,7 +142,7 @@ func (f *filter) listVersions(ctx context.Context, req *web.Request, resp *web.R
 		return errResp
 	}
 	items := sortAndLimit(p.merge(versions, reverse), reverse, limit)
-	resp.Header.Set(listingformats.KeepHeader, "true")
+	resp.Header.Set(swift.BackendKeepListing, "true")
 	return replaceBody(resp, encodeListing(items))
 }
 

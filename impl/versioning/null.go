@@ -13,6 +13,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/s3/replication"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/swift/objectlock"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
@@ -46,7 +47,7 @@ const (
 // markNull makes the version that is written with header h the null version.
 func markNull(h http.Header, id swift.Timestamp) {
 	if isMarker(h) {
-		h.Set(listingEtag, swift.EmptyMD5+nullParameter+id.Internal())
+		h.Set(linkmeta.ListingEtag, swift.EmptyMD5+nullParameter+id.Internal())
 		return
 	}
 	listed := swift.WithoutReservedParameters(h.Get("Content-Type")) + nullParameter + id.Internal()
@@ -82,7 +83,7 @@ func (e entry) takeNull(id string) (null bool) {
 // isNull reports whether the version that is stored under id with header h is a null version.
 func isNull(h http.Header, id string) bool {
 	_, nullObject := cutNull(h.Get(listingType), id)
-	_, nullMarker := cutNull(h.Get(listingEtag), id)
+	_, nullMarker := cutNull(h.Get(linkmeta.ListingEtag), id)
 	return nullObject || nullMarker
 }
 

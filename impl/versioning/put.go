@@ -11,6 +11,7 @@ import (
 	"apus/impl/lib/quorum"
 	"apus/impl/queue/expiry"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -216,7 +217,7 @@ func withoutExpiry(h http.Header) http.Header {
 
 // nonLinkHeaders are the headers of an object that its link must not have.
 var nonLinkHeaders = [...]string{
-	"Etag", "X-If-Delete-At", targetAccount, "X-Object-Manifest", "X-Static-Large-Object", sloEtag, sloSize,
+	"Etag", "X-If-Delete-At", linkmeta.AccountHeader, "X-Object-Manifest", "X-Static-Large-Object", sloEtag, sloSize,
 }
 
 // link makes a version current. The client's request becomes the PUT of the link, with the
@@ -258,9 +259,9 @@ func (o *objectRequest) setLinkHeaders(h http.Header, t target, at swift.Timesta
 	to := o.versionPath(t.id)
 	h.Set("X-Timestamp", at.Internal())
 	h.Set("Content-Type", t.contentType)
-	h.Set(targetHeader, swift.QuotePath(to.Container+"/"+to.Object))
-	h.Set(targetEtag, t.etag)
-	h.Set(targetBytes, t.bytes)
+	h.Set(linkmeta.TargetHeader, swift.QuotePath(to.Container+"/"+to.Object))
+	h.Set(linkmeta.StoredEtag, t.etag)
+	h.Set(linkmeta.StoredBytes, t.bytes)
 	for _, mark := range linkFlags {
 		h.Set(mark, "true")
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/web"
 )
 
@@ -13,7 +14,7 @@ import (
 // replica may be stale, so a response that comes from a version or from its link still gets its id.
 func (f *filter) serveUnversioned(ctx context.Context, req *web.Request, version string, path swift.Path) *web.Response {
 	resp := f.next.Serve(ctx, req)
-	location, target := resp.Header.Get("Content-Location"), resp.Header.Get(targetHeader)
+	location, target := resp.Header.Get("Content-Location"), resp.Header.Get(linkmeta.TargetHeader)
 	if location == "" && target == "" {
 		return resp
 	}
@@ -50,9 +51,9 @@ func (o *objectRequest) addVersionHeaders(resp *web.Response) *web.Response {
 		}
 		h.Set("Content-Location", swift.QuotePath("/"+o.version+p.String())+"?version-id="+id)
 	}
-	if id, ok := o.versionOfTarget(h.Get(targetHeader)); ok {
+	if id, ok := o.versionOfTarget(h.Get(linkmeta.TargetHeader)); ok {
 		o.setVersionIDs(h, id)
-		h.Set(targetHeader, swift.QuotePath(o.path.Container+"/"+o.path.Object)+"?version-id="+id)
+		h.Set(linkmeta.TargetHeader, swift.QuotePath(o.path.Container+"/"+o.path.Object)+"?version-id="+id)
 	}
 	return resp
 }

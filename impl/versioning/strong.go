@@ -17,6 +17,7 @@ import (
 	"apus/impl/queue/expiry"
 	"apus/impl/s3/replication"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/swift/objectlock"
 	"apus/impl/versioning/archive"
 	"apus/impl/versioning/decision"
@@ -356,7 +357,7 @@ func (s *strongRequest) restore(ctx context.Context, op decision.Op) (resp *web.
 	case out.Verdict != decision.IsMarker:
 		return resp
 	}
-	resp.Header.Set("Etag", s.state.Version(op.Version).Link.Get(targetEtag))
+	resp.Header.Set("Etag", s.state.Version(op.Version).Link.Get(linkmeta.StoredEtag))
 	resp.Header.Set(versionHeader, op.Version.Internal())
 	return resp
 }

@@ -8,9 +8,9 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/lib/quorum"
-	"apus/impl/middleware/symlink"
 	"apus/impl/queue/rows"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/swift/objectlock"
 	"apus/impl/versioning/archive"
 	"apus/impl/versioning/decision"
@@ -57,7 +57,7 @@ func (s *strongRequest) Apply(ctx context.Context, e decision.Effect) error {
 		for _, flag := range linkFlags {
 			h.Set(flag, "true")
 		}
-		symlink.Store(h, s.versionPath(e.Source))
+		linkmeta.Store(h, s.versionPath(e.Source), false)
 	case decision.Post:
 		req.Method = http.MethodPost
 	case decision.Erase:
@@ -179,8 +179,8 @@ func (s *strongRequest) copy(ctx context.Context, e decision.Effect, write func(
 
 // symlinkRedirect returns the response to a POST that has been applied to a client's symlink, given the header of the symlink filter's.
 func symlinkRedirect(h http.Header) *web.Response {
-	resp := web.HTML(http.StatusTemporaryRedirect, symlink.PostedToLink)
-	for _, name := range [...]string{"Location", "X-Symlink-Target-Etag"} {
+	resp := web.HTML(http.StatusTemporaryRedirect, linkmeta.PostedToLink)
+	for _, name := range [...]string{"Location", linkmeta.EtagHeader} {
 		if v := h.Get(name); v != "" {
 			resp.Header.Set(name, v)
 		}

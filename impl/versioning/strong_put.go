@@ -15,6 +15,7 @@ import (
 	"apus/impl/lib/quorum"
 	"apus/impl/perturb"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/versioning/decision"
 	"apus/impl/versioning/record"
 	"apus/impl/web"
@@ -152,7 +153,7 @@ func (s *strongRequest) stage(ctx context.Context, v *decision.Object) (etag str
 	}
 	v.Exists, v.Digest = true, web.BareETag(resp.Header.Get("Etag"))
 	stored := put.Header
-	if stored.Set("Etag", v.Digest); stored[targetHeader] != nil { // the symlink filter has completed its header
+	if stored.Set("Etag", v.Digest); stored[linkmeta.TargetHeader] != nil { // the symlink filter has completed its header
 		head := s.head(ctx, v.ID)
 		if head.Discard(); !head.OK() {
 			return "", web.NewResponse(http.StatusServiceUnavailable)
@@ -178,7 +179,7 @@ func linkHeader(v *storedVersion) http.Header {
 	h := http.Header{}
 	t := targetOf(v, h)
 	h.Set("Content-Type", t.contentType)
-	h.Set(targetEtag, t.etag)
-	h.Set(targetBytes, t.bytes)
+	h.Set(linkmeta.StoredEtag, t.etag)
+	h.Set(linkmeta.StoredBytes, t.bytes)
 	return h
 }

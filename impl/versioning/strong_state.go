@@ -15,6 +15,7 @@ import (
 	"apus/impl/queue/expiry"
 	"apus/impl/queue/rows"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/swift/objectlock"
 	"apus/impl/versioning/decision"
 	"apus/impl/web"
@@ -181,10 +182,10 @@ func (s *strongRequest) describe(target swift.Timestamp, resp *web.Response) dec
 	for _, name := range symlinkHeaders {
 		o.Metadata.Del(name)
 	}
-	o.Digest, o.ETag = web.BareETag(h.Get("Etag")), o.Link.Get(targetEtag)
+	o.Digest, o.ETag = web.BareETag(h.Get("Etag")), o.Link.Get(linkmeta.StoredEtag)
 	if etag, ok := web.ResolveEtagIsAt(s.req, h); ok {
 		o.ETag = web.BareETag(etag)
 	}
-	o.Size, _ = strconv.ParseInt(o.Link.Get(targetBytes), 10, 64) // object servers also treat an invalid size as 0
+	o.Size, _ = strconv.ParseInt(o.Link.Get(linkmeta.StoredBytes), 10, 64) // object servers also treat an invalid size as 0
 	return o
 }

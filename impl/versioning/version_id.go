@@ -11,6 +11,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/s3/replication"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -294,15 +295,15 @@ func targetOf(v *storedVersion, link http.Header) target {
 			link[name] = values // conditions on writes are evaluated against the link
 		}
 	}
-	if _, params, ok := strings.Cut(v.header.Get(listingEtag), ";"); ok {
-		link.Set(listingEtag, swift.EmptyMD5+";"+params) // such as the ETag that S3 shows
+	if _, params, ok := strings.Cut(v.header.Get(linkmeta.ListingEtag), ";"); ok {
+		link.Set(linkmeta.ListingEtag, swift.EmptyMD5+";"+params) // such as the ETag that S3 shows
 	} else if etag := v.header.Get(sloEtag); etag != "" {
-		link.Set(listingEtag, swift.EmptyMD5+"; slo_etag="+etag) // as in the PUT of a large object
+		link.Set(linkmeta.ListingEtag, swift.EmptyMD5+"; slo_etag="+etag) // as in the PUT of a large object
 	}
 	// A link to a static symlink must name the ETag and size of that symlink's target.
 	return target{
-		id: v.id, etag: cmp.Or(v.header.Get("X-Symlink-Target-Etag"), web.BareETag(v.header.Get("Etag"))), contentType: v.header.Get("Content-Type"),
-		bytes: cmp.Or(v.header.Get("X-Symlink-Target-Bytes"), v.header.Get(sloSize), formatLength(v.size)),
+		id: v.id, etag: cmp.Or(v.header.Get(linkmeta.EtagHeader), web.BareETag(v.header.Get("Etag"))), contentType: v.header.Get("Content-Type"),
+		bytes: cmp.Or(v.header.Get(linkmeta.BytesHeader), v.header.Get(sloSize), formatLength(v.size)),
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/policy"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/swift/objectlock"
 	"apus/impl/versioning/archive"
 	"apus/impl/versioning/record"
@@ -46,21 +47,9 @@ const (
 
 	bytesHeader = "X-Container-Bytes-Used"
 
-	// Headers of the symlink filter.
-	targetHeader        = "X-Symlink-Target"
-	targetAccount       = "X-Symlink-Target-Account"
-	storedTarget        = "X-Object-Sysmeta-Symlink-Target"
-	targetEtag          = "X-Object-Sysmeta-Symlink-Target-Etag"
-	targetBytes         = "X-Object-Sysmeta-Symlink-Target-Bytes"
-	symloopExtendHeader = "X-Object-Sysmeta-Symloop-Extend"
-	allowReservedHeader = "X-Object-Sysmeta-Allow-Reserved-Names"
-
 	// Headers of the slo filter.
 	sloEtag = "X-Object-Sysmeta-Slo-Etag"
 	sloSize = "X-Object-Sysmeta-Slo-Size"
-
-	// listingEtag overrides the ETag in the container update of an object or link.
-	listingEtag = "X-Object-Sysmeta-Container-Update-Override-Etag"
 
 	// nullVersion is the id of an object written while versioning was off.
 	nullVersion = "null"
@@ -68,9 +57,11 @@ const (
 
 var (
 	// linkFlags are set in the header of a link.
-	linkFlags = [...]string{versionsSymlinkHeader, symloopExtendHeader, allowReservedHeader, swift.BackendAllowReservedNames}
+	linkFlags = [...]string{
+		versionsSymlinkHeader, linkmeta.SymloopExtend, linkmeta.AllowReservedNames, swift.BackendAllowReservedNames,
+	}
 	// symlinkHeaders are those with which clients and filters describe a symlink's target.
-	symlinkHeaders = [...]string{targetHeader, targetAccount, "X-Symlink-Target-Etag", "X-Symlink-Target-Bytes"}
+	symlinkHeaders = [...]string{linkmeta.TargetHeader, linkmeta.AccountHeader, linkmeta.EtagHeader, linkmeta.BytesHeader}
 )
 
 type filter struct {
@@ -170,7 +161,7 @@ func (f *filter) postVersion(ctx context.Context, client *web.Request, version s
 func (f *filter) newRequest(client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *objectRequest {
 	req := *client
 	req.Header = client.Header.Clone()
-	if req.Header.Get(targetHeader) == "" { // the others then mean nothing, but the link to the version would get them
+	if req.Header.Get(linkmeta.TargetHeader) == "" { // the others then mean nothing, but the link to the version would get them
 		for _, name := range symlinkHeaders[1:] {
 			delete(req.Header, name)
 		}

@@ -25,10 +25,6 @@ import (
 // A body larger than maxListing cannot be a listing and is passed on unchanged.
 const maxListing = 2 * 1024 * 10000
 
-// KeepHeader is set to true in a response by a filter that has formatted the listing itself.
-// The listing is then passed on unchanged. Clients do not see the header.
-const KeepHeader = "X-Backend-Keep-Listing"
-
 type filter struct{ next web.Handler }
 
 var _ middleware.Constructor = New
@@ -64,8 +60,8 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	q.Set("format", "json")
 	req.SetQuery(q)
 	resp := f.next.Serve(ctx, req)
-	if resp.Header.Get(KeepHeader) != "" {
-		resp.Header.Del(KeepHeader)
+	if resp.Header.Get(swift.BackendKeepListing) != "" {
+		resp.Header.Del(swift.BackendKeepListing)
 		return resp
 	}
 	if resp.Status != http.StatusOK && resp.Status != http.StatusNoContent {

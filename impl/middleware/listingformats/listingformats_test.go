@@ -14,6 +14,7 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/middleware/filtertest"
+	"apus/impl/swift"
 	"apus/impl/web"
 )
 
@@ -203,11 +204,11 @@ func TestAccept(t *testing.T) {
 func TestKeptListing(t *testing.T) {
 	filtertest.TrackBodies(t)
 	in := listing(`[{"name": "\u0000x"}]`)
-	in.Header.Set(KeepHeader, "true")
+	in.Header.Set(swift.BackendKeepListing, "true")
 	req := request("/v1/a/c", "format=xml", "application/json")
 	resp, body, _ := serve(t, req, in)
 	require.Equal(t, `[{"name": "\u0000x"}]`, body)
-	require.Empty(t, resp.Header.Get(KeepHeader))
+	require.Empty(t, resp.Header.Get(swift.BackendKeepListing))
 	require.Equal(t, "application/xml", req.Header.Get("Accept"), "format beats Accept for filters too")
 }
 

@@ -9,6 +9,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/lib/atrest"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
@@ -17,7 +18,7 @@ import (
 func (f *filter) getLink(ctx context.Context, req *web.Request) *web.Response {
 	resp := f.next.Serve(ctx, req)
 	for _, name := range [...]struct{ stored, shown string }{
-		{storedTarget, targetHeader}, {storedAccount, accountHeader}, {storedEtag, etagHeader}, {storedBytes, bytesHeader},
+		{linkmeta.StoredTarget, linkmeta.TargetHeader}, {linkmeta.StoredAccount, linkmeta.AccountHeader}, {linkmeta.StoredEtag, linkmeta.EtagHeader}, {linkmeta.StoredBytes, linkmeta.BytesHeader},
 	} {
 		if v, ok := resp.Header[name.stored]; ok {
 			resp.Header[name.shown] = v
@@ -29,7 +30,7 @@ func (f *filter) getLink(ctx context.Context, req *web.Request) *web.Response {
 
 // get follows links and serves the final target.
 func (f *filter) get(ctx context.Context, client *web.Request) *web.Response {
-	req := client.IgnoringRangeFor(storedTarget) // a link is empty, so the response would be a 416
+	req := client.IgnoringRangeFor(linkmeta.StoredTarget) // a link is empty, so the response would be a 416
 	w := walk{filter: f, origin: req}
 	resp := w.follow(ctx, req, "", true)
 	if w.beganAtVersionLink {
@@ -175,8 +176,8 @@ type link struct {
 
 func linkOf(h http.Header) link {
 	return link{
-		target: h.Get(storedTarget), account: h.Get(storedAccount), etag: h.Get(storedEtag),
-		extends: config.Truth(h.Get(symloopExtendHeader)), reserved: h.Get(allowReservedHeader) != "",
+		target: h.Get(linkmeta.StoredTarget), account: h.Get(linkmeta.StoredAccount), etag: h.Get(linkmeta.StoredEtag),
+		extends: config.Truth(h.Get(linkmeta.SymloopExtend)), reserved: h.Get(linkmeta.AllowReservedNames) != "",
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"apus/impl/middleware/filtertest"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/web"
 )
 
@@ -45,7 +46,7 @@ func TestGetFollows(t *testing.T) {
 			s.link("/c/three", "c/two", "")
 			s.link("/c/loop", "c/loop", "")
 			s.link("/c/dangling", "c/nothing", "")
-			s.link("/c/foreign", "c/o", "", storedAccount, "b%C3%A4")
+			s.link("/c/foreign", "c/o", "", linkmeta.StoredAccount, "b%C3%A4")
 			s.link("/c/encoded", "c/a%20%3B%25/b", "")
 			s.link("/c/static", "c/target", sum)
 			s.link("/c/stale", "c/target", "old")
@@ -53,8 +54,8 @@ func TestGetFollows(t *testing.T) {
 			s.link("/c/static3", "c/stale", sum)
 			s.link("/c/soft", "c/one", swift.EmptyMD5)
 			s.link("/c/staticgone", "c/nothing", sum)
-			s.link("/c/extended", "c/two", "", symloopExtendHeader, "true")
-			s.link("/c/extended3", "c/three", "", symloopExtendHeader, "true")
+			s.link("/c/extended", "c/two", "", linkmeta.SymloopExtend, "true")
+			s.link("/c/extended3", "c/three", "", linkmeta.SymloopExtend, "true")
 			for _, method := range []string{"GET", "HEAD"} {
 				got := filtertest.Do(h, filtertest.Request(method, "/v1/a"+c.path))
 				if got.Status != c.status || got.Header.Get("Content-Location") != c.at {
@@ -105,7 +106,7 @@ func TestHopsCarryTheRequest(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"X-Auth-Token": "t", "X-Backend-Etag-Is-At": "X-Foo", "X-Newest": "true", "Referer": "http://r",
-		swift.BackendIgnoreRangeIfMetadataPresent: "X-Static-Large-Object," + storedTarget, "X-Backend-Storage-Policy-Index": "", swift.BackendAllowReservedNames: "",
+		swift.BackendIgnoreRangeIfMetadataPresent: "X-Static-Large-Object," + linkmeta.StoredTarget, "X-Backend-Storage-Policy-Index": "", swift.BackendAllowReservedNames: "",
 	} {
 		if got := hop.Header.Get(name); got != want {
 			t.Errorf("%s: %q", name, got)
@@ -143,15 +144,15 @@ func TestAuthorization(t *testing.T) {
 			s.link("/mine/ok", "mine/o", "")
 			s.link("/mine/private", "other/o", "")
 			s.link("/other/ok", "mine/o", "")
-			s.link("/mine/version", "mine%00v/1", "", allowReservedHeader, "true")
-			s.link("/other/version", "mine%00v/1", "", allowReservedHeader, "true")
-			s.link("/mine/elsewhere", "other%00v/1", "", allowReservedHeader, "true")
+			s.link("/mine/version", "mine%00v/1", "", linkmeta.AllowReservedNames, "true")
+			s.link("/other/version", "mine%00v/1", "", linkmeta.AllowReservedNames, "true")
+			s.link("/mine/elsewhere", "other%00v/1", "", linkmeta.AllowReservedNames, "true")
 			s.link("/mine/reserved", "mine%00v/1", "")
-			s.link("/mine/evil", "mine%00v/evil", "", allowReservedHeader, "true")
+			s.link("/mine/evil", "mine%00v/evil", "", linkmeta.AllowReservedNames, "true")
 			s.link("/mine\x00v/evil", "other/o", "")
-			s.link("/mine/worse", "mine%00v/worse", "", allowReservedHeader, "true")
+			s.link("/mine/worse", "mine%00v/worse", "", linkmeta.AllowReservedNames, "true")
 			s.link("/mine\x00v/worse", "mine/private", "")
-			s.link("/mine/sly", "mine%00v/sly", "", allowReservedHeader, "true")
+			s.link("/mine/sly", "mine%00v/sly", "", linkmeta.AllowReservedNames, "true")
 			s.link("/mine\x00v/sly", "mine%00v/1", "")
 			req := filtertest.Request("GET", "/v1/a"+c.path)
 			req.Authorize = allowPrefix("/v1/a/mine")
@@ -165,7 +166,7 @@ func TestAuthorization(t *testing.T) {
 // Owning the link does not imply owning the target.
 func TestOwnerOfTheLink(t *testing.T) {
 	s, h := newFixture(t, "")
-	s.link("/c/l", "c/o", "", storedAccount, "b")
+	s.link("/c/l", "c/o", "", linkmeta.StoredAccount, "b")
 	req := filtertest.Request("GET", "/v1/a/c/l")
 	req.Authorize = func(_ context.Context, r *web.Request) *web.Response {
 		r.Owner = r.Owner || strings.HasPrefix(r.Path, "/v1/a/")
@@ -205,12 +206,12 @@ func TestConditions(t *testing.T) {
 
 func TestGetLink(t *testing.T) {
 	s, h := newFixture(t, "")
-	s.link("/c/l", "c/o%20", "sum", storedAccount, "b", "X-Object-Meta-A", "1")
+	s.link("/c/l", "c/o%20", "sum", linkmeta.StoredAccount, "b", "X-Object-Meta-A", "1")
 	for _, method := range []string{"GET", "HEAD"} {
 		got := filtertest.Do(h, filtertest.Request(method, "/v1/a/c/l?symlink=get"))
 		for name, want := range map[string]string{
-			targetHeader: "c/o%20", accountHeader: "b", etagHeader: "sum", bytesHeader: "1", "X-Object-Meta-A": "1",
-			storedTarget: "", storedAccount: "", storedEtag: "", storedBytes: "", "Content-Location": "",
+			linkmeta.TargetHeader: "c/o%20", linkmeta.AccountHeader: "b", linkmeta.EtagHeader: "sum", linkmeta.BytesHeader: "1", "X-Object-Meta-A": "1",
+			linkmeta.StoredTarget: "", linkmeta.StoredAccount: "", linkmeta.StoredEtag: "", linkmeta.StoredBytes: "", "Content-Location": "",
 		} {
 			if v := got.Header.Get(name); v != want {
 				t.Errorf("%s %s: %q", method, name, v)
@@ -240,7 +241,7 @@ func TestOthersPass(t *testing.T) {
 func TestPost(t *testing.T) {
 	s, h := newFixture(t, "")
 	s.put("/c/o", "data")
-	s.link("/c/l", "c/o%2F", "", storedAccount, "b%20")
+	s.link("/c/l", "c/o%2F", "", linkmeta.StoredAccount, "b%20")
 	s.link("/c/s", "c/o", "sum", "X-Object-Sysmeta-Other", "x")
 	if got := filtertest.Do(h, filtertest.Request("POST", "/v1/a/c/o")); got.Status != 202 {
 		t.Errorf("object: %+v", got)
@@ -250,16 +251,16 @@ func TestPost(t *testing.T) {
 	}
 	req := filtertest.Request("POST", "/v1/a/c/l")
 	got := filtertest.Do(h, req)
-	if got.Status != 307 || got.Header.Get("Location") != "/v1/b%20/c/o%2F" || got.Body != PostedToLink || !req.Meta.RelativeLocation {
+	if got.Status != 307 || got.Header.Get("Location") != "/v1/b%20/c/o%2F" || got.Body != linkmeta.PostedToLink || !req.Meta.RelativeLocation {
 		t.Errorf("link: %+v", got)
 	}
 	got = filtertest.Do(h, filtertest.Request("POST", "/v1/a/c/s"))
-	if got.Status != 307 || got.Header.Get("Location") != "/v1/a/c/o" || got.Header.Get(etagHeader) != "sum" ||
+	if got.Status != 307 || got.Header.Get("Location") != "/v1/a/c/o" || got.Header.Get(linkmeta.EtagHeader) != "sum" ||
 		got.Header.Get("X-Object-Sysmeta-Other") != "x" {
 		t.Errorf("static link: %+v", got)
 	}
 	s.takeLog()
-	got = filtertest.Do(h, filtertest.Request("POST", "/v1/a/c/o", targetHeader, "c/x"))
+	got = filtertest.Do(h, filtertest.Request("POST", "/v1/a/c/o", linkmeta.TargetHeader, "c/x"))
 	if got.Status != http.StatusBadRequest || got.Body != "A PUT request is required to set a symlink target" || s.takeLog() != "" {
 		t.Errorf("target: %+v", got)
 	}
@@ -279,7 +280,7 @@ func TestReservedFlagAppliesOnlyToOwnVersions(t *testing.T) {
 	} {
 		t.Run(c.account+"/"+c.target, func(t *testing.T) {
 			s, h := newFixture(t, "")
-			s.link("/mine/link", c.target, "", allowReservedHeader, "true", storedAccount, c.account)
+			s.link("/mine/link", c.target, "", linkmeta.AllowReservedNames, "true", linkmeta.StoredAccount, c.account)
 			req := filtertest.Request("GET", "/v1/a/mine/link")
 			req.Authorize = allowPrefix("/v1/a/mine")
 			filtertest.Do(h, req)

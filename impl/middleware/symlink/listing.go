@@ -4,42 +4,17 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"net/http"
 	"strconv"
 	"strings"
 
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/web"
 )
 
 // maxListing limits the size of a listing in memory, as in the versioning filter. A larger one fails,
 // because it would show each versioned object as an empty link.
 const maxListing = 64 << 20
-
-// Parameters of the ETag in a listing.
-const (
-	paramPrefix  = "symlink_"
-	targetParam  = "symlink_target"
-	accountParam = "symlink_target_account"
-	etagParam    = "symlink_target_etag"
-	bytesParam   = "symlink_target_bytes"
-)
-
-// encodeListing returns the ETag for the container update of a link with the headers h.
-func encodeListing(h http.Header) string {
-	etag := h.Get(listingEtag)
-	if etag == "" {
-		etag = swift.EmptyMD5
-	}
-	for _, p := range [...]struct{ param, name string }{
-		{targetParam, storedTarget}, {accountParam, storedAccount}, {etagParam, storedEtag}, {bytesParam, storedBytes},
-	} {
-		if v := h.Get(p.name); v != "" {
-			etag += "; " + p.param + "=" + v
-		}
-	}
-	return etag
-}
 
 // listing adds the symlink fields to a container's JSON listing.
 func (f *filter) listing(ctx context.Context, req *web.Request) *web.Response {
@@ -51,7 +26,7 @@ func (f *filter) listing(ctx context.Context, req *web.Request) *web.Response {
 	if err != nil {
 		return web.FromError(swift.E("symlink.listing", req.Path, swift.Unavailable, err))
 	}
-	if swift.HasMarker(text, targetParam+"=", len(targetParam)) {
+	if swift.HasMarker(text, linkmeta.TargetParam+"=", len(linkmeta.TargetParam)) {
 		version, path, _ := req.Swift()
 		text = showLinks(text, version, path.Account)
 	}
@@ -94,13 +69,13 @@ func showLink(item map[string]any, version, account string) {
 		name, value, _ := strings.Cut(strings.TrimSpace(param), "=")
 		switch name {
 		case "":
-		case targetParam:
+		case linkmeta.TargetParam:
 			target = value
-		case accountParam:
+		case linkmeta.AccountParam:
 			account = value
-		case etagParam:
+		case linkmeta.EtagParam:
 			item["symlink_etag"] = value
-		case bytesParam:
+		case linkmeta.BytesParam:
 			if n, err := strconv.ParseInt(value, 10, 64); err == nil {
 				item["symlink_bytes"] = n
 			}

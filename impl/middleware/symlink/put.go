@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/config"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/web"
 )
 
@@ -36,25 +37,9 @@ func (f *filter) put(ctx context.Context, client *web.Request) *web.Response {
 	} else if h.Get("Content-Type") == "" {
 		h.Set("Content-Type", "application/symlink")
 	}
-	storeTarget(h, target)
+	linkmeta.Store(h, target.path, target.hasAccount)
 	return f.next.Serve(ctx, &req)
 }
-
-// storeTarget replaces the headers with which a client names the target by their stored form.
-func storeTarget(h http.Header, target targetSpec) {
-	for _, name := range [...]string{targetHeader, accountHeader, etagHeader, bytesHeader} {
-		h.Del(name)
-	}
-	h.Set(storedTarget, swift.QuotePath(target.path.Container+"/"+target.path.Object))
-	if target.hasAccount {
-		h.Set(storedAccount, swift.QuotePath(target.path.Account))
-	}
-	h.Set(listingEtag, encodeListing(h))
-}
-
-// Store makes h the header of a link in its stored form, which needs neither this filter nor a check of the target. The
-// target is in the link's account, and h has its ETag and size as sysmeta.
-func Store(h http.Header, target swift.Path) { storeTarget(h, targetSpec{path: target}) }
 
 // hasBody reports whether the request body is non-empty.
 func hasBody(req *web.Request) (bool, error) {
@@ -79,7 +64,7 @@ const badTarget = "X-Symlink-Target header must be of the form <container name>/
 
 // parseTarget parses and validates the target headers of the link at path.
 func parseTarget(h http.Header, path swift.Path) (targetSpec, *web.Response) {
-	text := swift.Unquote(h.Get(targetHeader))
+	text := swift.Unquote(h.Get(linkmeta.TargetHeader))
 	if strings.HasPrefix(text, "/") {
 		return targetSpec{}, web.Plain(http.StatusPreconditionFailed, badTarget)
 	}
@@ -88,8 +73,8 @@ func parseTarget(h http.Header, path swift.Path) (targetSpec, *web.Response) {
 		return targetSpec{}, web.HTML(http.StatusPreconditionFailed, badTarget)
 	}
 	w := targetSpec{path: swift.Path{Account: path.Account, Container: container, Object: object}}
-	if _, w.hasAccount = h[accountHeader]; w.hasAccount {
-		w.path.Account = swift.Unquote(h.Get(accountHeader))
+	if _, w.hasAccount = h[linkmeta.AccountHeader]; w.hasAccount {
+		w.path.Account = swift.Unquote(h.Get(linkmeta.AccountHeader))
 		switch {
 		case w.path.Account == "":
 			return w, web.HTML(http.StatusPreconditionFailed, "Account name cannot be empty")
@@ -100,7 +85,7 @@ func parseTarget(h http.Header, path swift.Path) (targetSpec, *web.Response) {
 	if w.path == path {
 		return w, web.Plain(http.StatusBadRequest, "Symlink cannot target itself")
 	}
-	w.etag = web.BareETag(h.Get(etagHeader))
+	w.etag = web.BareETag(h.Get(linkmeta.EtagHeader))
 	if strings.ContainsAny(w.etag, `;"\`) { // these characters cannot be encoded in the listing's ETag
 		return w, web.Plain(http.StatusBadRequest, "Bad X-Symlink-Target-Etag format")
 	}
@@ -114,29 +99,29 @@ func parseTarget(h http.Header, path swift.Path) (targetSpec, *web.Response) {
 func (f *filter) makeStatic(ctx context.Context, req *web.Request, version string, spec targetSpec) *web.Response {
 	h := req.Header
 	if req.Verbatim {
-		size := h.Get(bytesHeader)
+		size := h.Get(linkmeta.BytesHeader)
 		if n, err := strconv.ParseInt(size, 10, 64); err != nil || n < 0 {
 			return web.Plain(http.StatusBadRequest, "Bad X-Symlink-Target-Bytes format")
 		}
-		h.Set(storedEtag, spec.etag)
-		h.Set(storedBytes, size)
+		h.Set(linkmeta.StoredEtag, spec.etag)
+		h.Set(linkmeta.StoredBytes, size)
 		return nil
 	}
 	target, errResp := f.headTarget(ctx, req, version, spec)
 	if errResp != nil {
 		return errResp
 	}
-	if _, ok := h[listingEtag]; !ok {
+	if _, ok := h[linkmeta.ListingEtag]; !ok {
 		if params := inheritedEtagParams(target.Header); params != "" {
-			h.Set(listingEtag, swift.EmptyMD5+params)
+			h.Set(linkmeta.ListingEtag, swift.EmptyMD5+params)
 		}
 	}
 	size := target.Header.Get("X-Object-Sysmeta-Slo-Size")
 	if size == "" {
 		size = strconv.FormatInt(target.ContentLength, 10)
 	}
-	h.Set(storedEtag, spec.etag)
-	h.Set(storedBytes, size)
+	h.Set(linkmeta.StoredEtag, spec.etag)
+	h.Set(linkmeta.StoredBytes, size)
 	if h.Get("Content-Type") == "" {
 		h.Set("Content-Type", target.Header.Get("Content-Type"))
 	}
@@ -174,11 +159,11 @@ func (f *filter) headTarget(ctx context.Context, req *web.Request, version strin
 // inheritedEtagParams returns the listing ETag parameters, such as slo_etag, that a link
 // inherits from its target.
 func inheritedEtagParams(h http.Header) string {
-	if override := h.Get(listingEtag); override != "" {
+	if override := h.Get(linkmeta.ListingEtag); override != "" {
 		_, params, _ := strings.Cut(override, ";")
 		var out strings.Builder
 		for param := range strings.SplitSeq(params, ";") {
-			if param = strings.TrimSpace(param); param != "" && !strings.HasPrefix(param, paramPrefix) {
+			if param = strings.TrimSpace(param); param != "" && !strings.HasPrefix(param, linkmeta.ParamPrefix) {
 				out.WriteString("; " + param)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/web"
 )
 
@@ -40,16 +41,16 @@ func TestParseTarget(t *testing.T) {
 		"backslash in etag":   {"c/o", "", `a\`, 400, "Bad X-Symlink-Target-Etag format"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := http.Header{targetHeader: {c.target}}
+			h := http.Header{linkmeta.TargetHeader: {c.target}}
 			switch c.account {
 			case "":
 			case "-":
-				h.Set(accountHeader, "")
+				h.Set(linkmeta.AccountHeader, "")
 			default:
-				h.Set(accountHeader, c.account)
+				h.Set(linkmeta.AccountHeader, c.account)
 			}
 			if c.etag != "" {
-				h.Set(etagHeader, c.etag)
+				h.Set(linkmeta.EtagHeader, c.etag)
 			}
 			got, errResp := parseTarget(h, swift.Path{Account: "a", Container: "c", Object: "link"})
 			if c.status != 0 {
@@ -78,19 +79,19 @@ func put(h web.Handler, name string, header ...string) filtertest.Result {
 
 func TestPutDynamic(t *testing.T) {
 	s, h := newFixture(t, "")
-	if got := put(h, "/c/l", targetHeader, "c /ä;", accountHeader, "b", bytesHeader, "9"); got.Status != 201 {
+	if got := put(h, "/c/l", linkmeta.TargetHeader, "c /ä;", linkmeta.AccountHeader, "b", linkmeta.BytesHeader, "9"); got.Status != 201 {
 		t.Fatalf("%+v", got)
 	}
 	for name, want := range map[string]string{
-		storedTarget: "c%20/%C3%A4%3B", storedAccount: "b", storedEtag: "", storedBytes: "", targetHeader: "", accountHeader: "", bytesHeader: "",
-		"Content-Type": "application/symlink",
-		listingEtag:    swift.EmptyMD5 + "; symlink_target=c%20/%C3%A4%3B; symlink_target_account=b",
+		linkmeta.StoredTarget: "c%20/%C3%A4%3B", linkmeta.StoredAccount: "b", linkmeta.StoredEtag: "", linkmeta.StoredBytes: "", linkmeta.TargetHeader: "", linkmeta.AccountHeader: "", linkmeta.BytesHeader: "",
+		"Content-Type":       "application/symlink",
+		linkmeta.ListingEtag: swift.EmptyMD5 + "; symlink_target=c%20/%C3%A4%3B; symlink_target_account=b",
 	} {
 		if got := s.stored(t, "/c/l", name); got != want {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
-	put(h, "/c/typed", targetHeader, "c/o", "Content-Type", "text/x")
+	put(h, "/c/typed", linkmeta.TargetHeader, "c/o", "Content-Type", "text/x")
 	if got := s.stored(t, "/c/typed", "Content-Type"); got != "text/x" {
 		t.Errorf("type %q", got)
 	}
@@ -114,7 +115,7 @@ func TestPutWithBody(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, h := newFixture(t, "")
-			req := filtertest.Request("PUT", "/v1/a/c/l", targetHeader, "c/o")
+			req := filtertest.Request("PUT", "/v1/a/c/l", linkmeta.TargetHeader, "c/o")
 			body := filtertest.Body(c.body, c.err)
 			defer body.Close()
 			req.Body, req.ContentLength = body, c.length
@@ -162,12 +163,12 @@ func TestPutStatic(t *testing.T) {
 			s.link("/c/hard", "c/mild", swift.EmptyMD5)
 			s.link("/c/mild", "c/o", "")
 			s.link("/c/loop", "c/loop", "x")
-			s.link("/c/soft", "c/o", "", storedAccount, "b",
-				listingEtag, swift.EmptyMD5+"; symlink_target=c/o; symlink_target_account=b")
+			s.link("/c/soft", "c/o", "", linkmeta.StoredAccount, "b",
+				linkmeta.ListingEtag, swift.EmptyMD5+"; symlink_target=c/o; symlink_target_account=b")
 			s.put("/c/large", "manifest", "X-Object-Sysmeta-Slo-Etag", "whole", "X-Object-Sysmeta-Slo-Size", "77",
-				listingEtag, large+"; slo_etag=whole")
+				linkmeta.ListingEtag, large+"; slo_etag=whole")
 			s.put("/c/oldlarge", "manifest", "X-Object-Sysmeta-Slo-Etag", "whole2", "X-Object-Sysmeta-Slo-Size", "78")
-			got := put(h, "/c/l", targetHeader, strings.ReplaceAll(c.target, " ", "%20"), etagHeader, `"`+c.etag+`"`)
+			got := put(h, "/c/l", linkmeta.TargetHeader, strings.ReplaceAll(c.target, " ", "%20"), linkmeta.EtagHeader, `"`+c.etag+`"`)
 			if got.Status != c.status || got.Body != c.body || got.Header.Get("Content-Location") != c.at {
 				t.Fatalf("%+v", got)
 			}
@@ -178,10 +179,10 @@ func TestPutStatic(t *testing.T) {
 				return
 			}
 			want := swift.EmptyMD5 + c.listing + "; symlink_target_etag=" + c.etag + "; symlink_target_bytes=" + c.bytes
-			if v := s.stored(t, "/c/l", listingEtag); v != want {
+			if v := s.stored(t, "/c/l", linkmeta.ListingEtag); v != want {
 				t.Errorf("listing %q, want %q", v, want)
 			}
-			if e, b := s.stored(t, "/c/l", storedEtag), s.stored(t, "/c/l", storedBytes); e != c.etag || b != c.bytes {
+			if e, b := s.stored(t, "/c/l", linkmeta.StoredEtag), s.stored(t, "/c/l", linkmeta.StoredBytes); e != c.etag || b != c.bytes {
 				t.Errorf("%q of %q bytes", e, b)
 			}
 			if v := s.stored(t, "/c/l", "Content-Type"); v != "text/plain" {
@@ -194,7 +195,7 @@ func TestPutStatic(t *testing.T) {
 func TestPutStaticWithoutAccessToTarget(t *testing.T) {
 	s, h := newFixture(t, "")
 	s.objects["/v1/b/c/o"] = &blob{"secret", http.Header{}}
-	req := filtertest.Request("PUT", "/v1/a/c/l", targetHeader, "c/o", accountHeader, "b", etagHeader, hexMD5("secret"))
+	req := filtertest.Request("PUT", "/v1/a/c/l", linkmeta.TargetHeader, "c/o", linkmeta.AccountHeader, "b", linkmeta.EtagHeader, hexMD5("secret"))
 	req.Authorize = allowPrefix("/v1/a/")
 	if got := filtertest.Do(h, req); got.Status != 403 || s.takeLog() != "HEAD /v1/b/c/o" {
 		t.Errorf("%+v", got)
@@ -205,11 +206,11 @@ func TestPutStaticWithoutAccessToTarget(t *testing.T) {
 func TestPutVerbatim(t *testing.T) {
 	s, h := newFixture(t, "")
 	send := func(size string) filtertest.Result {
-		req := filtertest.Request("PUT", "/v1/a/c/l", targetHeader, "c/o", etagHeader, "sum", bytesHeader, size)
+		req := filtertest.Request("PUT", "/v1/a/c/l", linkmeta.TargetHeader, "c/o", linkmeta.EtagHeader, "sum", linkmeta.BytesHeader, size)
 		req.Verbatim = true
 		return filtertest.Do(h, req)
 	}
-	if got := send("12"); got.Status != 201 || s.stored(t, "/c/l", storedBytes) != "12" || s.stored(t, "/c/l", storedEtag) != "sum" {
+	if got := send("12"); got.Status != 201 || s.stored(t, "/c/l", linkmeta.StoredBytes) != "12" || s.stored(t, "/c/l", linkmeta.StoredEtag) != "sum" {
 		t.Errorf("%+v", got)
 	}
 	if log := s.takeLog(); log != "PUT /v1/a/c/l" {

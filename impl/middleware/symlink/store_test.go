@@ -12,6 +12,7 @@ import (
 
 	"apus/impl/middleware/filtertest"
 	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/web"
 )
 
@@ -48,9 +49,9 @@ func (s *store) put(name, data string, header ...string) {
 
 // link stores a dynamic link, or a static one with an etag.
 func (s *store) link(name, target, etag string, header ...string) {
-	h := append([]string{storedTarget, target}, header...)
+	h := append([]string{linkmeta.StoredTarget, target}, header...)
 	if etag != "" {
-		h = append(h, storedEtag, etag, storedBytes, "1")
+		h = append(h, linkmeta.StoredEtag, etag, linkmeta.StoredBytes, "1")
 	}
 	s.put(name, "", h...)
 }

@@ -1,23 +1,5 @@
 // Package symlink is the filter for symbolic links. A symlink is an empty object that names
-// another object, which is read in its place.
-//
-// # Storage format
-//
-// A link is an ordinary zero-byte object. The sysmeta Symlink-Target holds "container/object",
-// and Symlink-Target-Account holds the target's account if it differs from the link's; both
-// are percent-encoded. A static link also has Symlink-Target-Etag and Symlink-Target-Bytes:
-// the ETag that the target must have, and its size when the link was created. The container
-// update carries all of these as parameters of the link's ETag,
-//
-//	d41d8cd98f00b204e9800998ecf8427e; symlink_target=c/o; symlink_target_account=…;
-//	symlink_target_etag=…; symlink_target_bytes=…
-//
-// and listings convert them to symlink_path, symlink_etag and symlink_bytes. Parameters of
-// other filters (slo_etag) are left in place.
-//
-// Earlier filters may add two sysmeta flags to a link that they create. With Symloop-Extend,
-// following the link does not count toward symloop_max. With Allow-Reserved-Names, the target
-// has a reserved name, and any client that may read the link may read the target.
+// another object, which is read in its place. Package linkmeta defines how a link is stored.
 //
 // # Reading
 //
@@ -34,27 +16,12 @@ import (
 
 	"apus/impl/config"
 	"apus/impl/middleware"
+	"apus/impl/swift/linkmeta"
 	"apus/impl/web"
 )
 
 const (
 	source = "SYM" // identifies sub-requests in logs
-
-	// Client-facing headers.
-	targetHeader  = "X-Symlink-Target"
-	accountHeader = "X-Symlink-Target-Account"
-	etagHeader    = "X-Symlink-Target-Etag"
-	bytesHeader   = "X-Symlink-Target-Bytes"
-
-	// Stored sysmeta.
-	storedTarget        = "X-Object-Sysmeta-Symlink-Target"
-	storedAccount       = "X-Object-Sysmeta-Symlink-Target-Account"
-	storedEtag          = "X-Object-Sysmeta-Symlink-Target-Etag"
-	storedBytes         = "X-Object-Sysmeta-Symlink-Target-Bytes"
-	symloopExtendHeader = "X-Object-Sysmeta-Symloop-Extend"
-	allowReservedHeader = "X-Object-Sysmeta-Allow-Reserved-Names"
-
-	listingEtag = "X-Object-Sysmeta-Container-Update-Override-Etag"
 
 	defaultLoopMax = 2
 )
@@ -92,7 +59,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		}
 		return f.next.Serve(ctx, req)
 	}
-	_, linked := req.Header[targetHeader]
+	_, linked := req.Header[linkmeta.TargetHeader]
 	switch {
 	case req.Method == http.MethodGet || req.Method == http.MethodHead:
 		if req.Query().Get("symlink") == "get" {
