@@ -280,8 +280,8 @@ func lifetimeBugs() []Mutant {
 			Options: map[string]string{"profile": "calm"},
 			Edits: []Edit{{
 				"impl/middleware/versionedwrites/legacy/write.go",
-				"w.archivePath(prefix(w.path.Object)+at.Internal()), current,",
-				"w.archivePath(prefix(w.path.Object)+at.Internal()[:4]), current,",
+				"w.archivePath(archive.Prefix(w.path.Object)+at.Internal()), current,",
+				"w.archivePath(archive.Prefix(w.path.Object)+at.Internal()[:4]), current,",
 			}},
 		},
 	}

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
-	"apus/impl/middleware/versionedwrites/legacy"
 	"apus/impl/multipart"
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
 	"apus/impl/swift/objectlock"
+	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
 
@@ -109,7 +109,7 @@ func (f *filter) authorizeDelete(ctx context.Context, client *web.Request, p swi
 	if container.Status >= http.StatusInternalServerError {
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
-	inArchive, ok := legacy.DeleteEffects(client, container, p)
+	inArchive, ok := archive.DeleteEffects(client, container, p)
 	if !ok {
 		return web.NewResponse(http.StatusForbidden)
 	}

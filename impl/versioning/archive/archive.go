@@ -1,5 +1,6 @@
 // Package archive holds the operations that both kinds of object versioning share: reading an
-// object as it is stored, copying it to another name, and writing a delete marker.
+// object as it is stored, copying it to another name, and writing a delete marker. It also declares
+// what a write does to the archive of a container with legacy versioning.
 //
 // All sub-requests are pre-authorized, so a client that may write to a container needs neither
 // read access to it nor any access to the container of old versions. Callers must therefore

@@ -30,7 +30,6 @@ package legacy
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"sync"
 
@@ -105,7 +104,7 @@ func (f *filter) serveObject(ctx context.Context, req *web.Request, version stri
 	if archiveName == "" || bypassesArchive(req) {
 		return f.next.Serve(ctx, req)
 	}
-	if !withinLimit(req, path.Account, archiveName) {
+	if !archive.WithinLimit(req, path.Account, archiveName) {
 		return web.NewResponse(http.StatusForbidden)
 	}
 	w := &write{
@@ -124,12 +123,6 @@ func (f *filter) serveObject(ctx context.Context, req *web.Request, version stri
 	return w.deleteFromStack(ctx)
 }
 
-// withinLimit reports whether the client may use an archive, which may hold versions from other containers.
-func withinLimit(req *web.Request, account, archive string) bool {
-	within := req.Meta.WithinLimit
-	return within == nil || within(account, archive)
-}
-
 // bypassesArchive reports whether an S3 DELETE is of a version, which a container with an archive cannot have,
 // or comes from a lifecycle rule. Like the expirer's, that one restores nothing. Nor are the parts and markers
 // of S3 uploads archived: their operation is authorized for its key alone, and may have committed already.
@@ -141,22 +134,14 @@ func bypassesArchive(req *web.Request) bool {
 	return req.Meta.S3Versioning && req.Method == http.MethodDelete && (id != "" && id != "null" || req.Header.Get("X-Timestamp") != "")
 }
 
-// archiveOf returns the archive of a container, or "" if it is not versioned.
+// archiveOf returns the archive of a container, or "" if it has none or the operator's mode disables it.
 func archiveOf(c *info.ContainerInfo, mode Mode) (name string, history bool) {
-	enabled := mode == Allowed
-	setting := c.Sysmeta["versions-location"]
-	if setting == "" {
-		setting = c.Versions
-		enabled = enabled || mode == ByContainer
-	}
-	if !enabled || setting == "" {
+	inSysmeta := c.Sysmeta["versions-location"] != ""
+	if mode == Forbidden || mode == ByContainer && inSysmeta {
 		return "", false
 	}
-	return archive.ContainerOf(setting), c.Sysmeta["versions-mode"] == "history"
+	return archive.Of(c)
 }
-
-// prefix returns the name prefix of an object's archived versions.
-func prefix(object string) string { return fmt.Sprintf("%03x%s/", len(object), object) }
 
 // translateError returns nil if a sub-request succeeded. Otherwise it closes resp and returns
 // the error response for the client.

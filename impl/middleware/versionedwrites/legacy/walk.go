@@ -8,6 +8,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/swift"
+	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
 
@@ -48,7 +49,7 @@ func (k *versionIterator) next(ctx context.Context) (*archivedVersion, *web.Resp
 // fetch loads the next page. A missing archive is treated as empty.
 func (k *versionIterator) fetch(ctx context.Context) *web.Response {
 	req := k.mover.Request(k.req, http.MethodGet, "v1", swift.Path{Account: k.path.Account, Container: k.archive})
-	req.SetQuery(url.Values{"prefix": {prefix(k.path.Object)}, "marker": {k.marker}, "reverse": {"on"}})
+	req.SetQuery(url.Values{"prefix": {archive.Prefix(k.path.Object)}, "marker": {k.marker}, "reverse": {"on"}})
 	info.RequireMajority(req) // a listing that misses a version would restore an older one
 	resp := k.filter.next.Serve(ctx, req)
 	switch {

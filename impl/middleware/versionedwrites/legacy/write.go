@@ -9,7 +9,6 @@ import (
 	"apus/impl/lib/quorum"
 	"apus/impl/multipart"
 	"apus/impl/swift"
-	"apus/impl/swift/effect"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -35,27 +34,8 @@ func (w *write) archivePath(name string) swift.Path {
 // authorize returns a denial unless the client may make its write, which archives the current version or else restores one.
 func (w *write) authorize(ctx context.Context, restores bool) *web.Response {
 	req := *w.req
-	req.Declared = append(req.Effects(), effectsOn(w.archive, w.path, restores)...)
+	req.Declared = append(req.Effects(), archive.Effects(w.archive, w.path, restores)...)
 	return w.mover.AuthorizeWrite(ctx, &req)
-}
-
-// effectsOn returns what a write of an object does to its versions in an archive.
-func effectsOn(archive string, object swift.Path, restores bool) []effect.Effect {
-	versions := effect.KeysWith(swift.Path{Account: object.Account, Container: archive, Object: prefix(object.Object)})
-	if restores {
-		return []effect.Effect{{Kind: effect.Read, On: versions, Need: effect.Incidental}, {Kind: effect.Hide, On: versions, Need: effect.Incidental}}
-	}
-	return []effect.Effect{{Kind: effect.Add, On: versions, Need: effect.Incidental}}
-}
-
-// DeleteEffects returns what the DELETE of an object does to the archive of its container, for a filter that authorizes several
-// deletions before the first. ok is false if the client is limited to other containers.
-func DeleteEffects(req *web.Request, container *info.ContainerInfo, object swift.Path) (_ []effect.Effect, ok bool) {
-	archive, history := archiveOf(container, Allowed)
-	if archive == "" {
-		return nil, true
-	}
-	return effectsOn(archive, object, !history), withinLimit(req, object.Account, archive)
 }
 
 // archiveCurrent copies the current version, if any, to the archive. It returns an error
@@ -84,7 +64,7 @@ func (w *write) archiveCurrent(ctx context.Context) *web.Response {
 	}
 	defer current.Abandon()
 	put := w.mover.CopyRequest(
-		w.req, w.version, w.archivePath(prefix(w.path.Object)+at.Internal()), current,
+		w.req, w.version, w.archivePath(archive.Prefix(w.path.Object)+at.Internal()), current,
 	)
 	if errResp := w.archiveError(w.withinQuotas(w.next).Serve(ctx, put)); errResp != nil {
 		return errResp
@@ -115,7 +95,7 @@ func (w *write) checkRoomForDeletion(ctx context.Context) *web.Response {
 	}
 	const admitted = http.StatusNotModified // a success would count toward the usage
 	storeNothing := func(context.Context, *web.Request) *web.Response { return web.NewResponse(admitted) }
-	empty := w.mover.Request(w.req, http.MethodPut, w.version, w.archivePath(prefix(w.path.Object)))
+	empty := w.mover.Request(w.req, http.MethodPut, w.version, w.archivePath(archive.Prefix(w.path.Object)))
 	resp := w.withinQuotas(web.HandlerFunc(storeNothing)).Serve(ctx, empty)
 	if resp.Status != admitted {
 		return w.archiveError(resp)
@@ -206,7 +186,7 @@ func (w *write) putMarker(ctx context.Context) *web.Response {
 	if !at.After(w.newest) { // the marker must follow a version that a faster clock has dated
 		at = swift.NewTimestamp(w.newest.Ticks()+1, 0)
 	}
-	name := prefix(w.path.Object) + at.Internal()
+	name := archive.Prefix(w.path.Object) + at.Internal()
 	return w.archiveError(w.mover.PutMarker(ctx, w.req, w.version, w.archivePath(name), swift.Timestamp{}, nil))
 }
 
