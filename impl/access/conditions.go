@@ -7,7 +7,7 @@ import (
 	"apus/impl/s3/accesspolicy"
 	"apus/impl/s3/tags"
 	"apus/impl/swift"
-	"apus/impl/versioning"
+	"apus/impl/swift/versioned"
 )
 
 // conditionValues asks its source for each condition key once: a policy can have hundreds of conditions on one body or object.
@@ -76,7 +76,7 @@ func VersionIDs(id string, head func(id string) (http.Header, error)) ([]string,
 		return []string{id}, nil
 	}
 	h, err := head(id)
-	stored := versioning.ArchiveID(h)
+	stored := versioned.ArchiveID(h)
 	switch {
 	case err != nil:
 		return nil, err
@@ -86,7 +86,7 @@ func VersionIDs(id string, head func(id string) (http.Header, error)) ([]string,
 		return []string{id}, nil
 	}
 	// The version does not exist, but another request may archive the null version under this ID before this one acts.
-	if h, err = head("null"); err == nil && versioning.ArchiveID(h) == id {
+	if h, err = head("null"); err == nil && versioned.ArchiveID(h) == id {
 		return []string{"null", id}, nil
 	}
 	return []string{id}, err

@@ -15,6 +15,7 @@ import (
 	"apus/impl/queue/rows"
 	"apus/impl/s3/notification"
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
@@ -23,7 +24,7 @@ import (
 const (
 	tokenSysmeta  = swift.EventToken
 	versionHeader = "X-Object-Version-Id"
-	storedHeader  = versioning.StoredHeader
+	storedHeader  = versioned.StoredIDHeader
 	nullVersion   = "null"
 )
 

@@ -16,6 +16,7 @@ import (
 	"apus/impl/s3/tags"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
@@ -274,7 +275,7 @@ func (p *lifecyclePass) markExpiring(key, id string, expired expiryTest) (bool, 
 func (p *lifecyclePass) markVersion(key, id, header string) error {
 	post := p.call.request(http.MethodPost, p.call.bucket, key)
 	if at, err := swift.ParseTimestamp(id); err == nil { // otherwise it is not in the versions container
-		post.SetSwift("v1", versioning.Stored(swiftPath(post), multipart.VersionsContainer(p.call.bucket), at))
+		post.SetSwift("v1", versioned.Path(swiftPath(post), multipart.VersionsContainer(p.call.bucket), at))
 		post.Header.Set(swift.BackendAllowReservedNames, "true")
 	}
 	post.Header.Set(header, p.call.now().Internal())

@@ -9,7 +9,7 @@ import (
 	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
-	"apus/impl/versioning"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -71,7 +71,7 @@ func (m *metadataUpdater) updateOnce(query url.Values, prefix string, fill func(
 	// So do all in a strong policy, where the POST then fails if another version has become current.
 	direct := (c.swiftOwner || c.trusted) && !c.isStrong()
 	if id, err := swift.ParseTimestamp(versionOf(object)); err == nil && (direct || query.Has("version-id")) {
-		post.SetSwift("v1", versioning.Stored(swiftPath(post), bucket.VersionsContainer(), id))
+		post.SetSwift("v1", versioned.Path(swiftPath(post), bucket.VersionsContainer(), id))
 		post.Header.Set(swift.BackendAllowReservedNames, "true")
 	}
 	if err := fill(post.Header, object); err != nil {

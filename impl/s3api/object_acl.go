@@ -12,6 +12,7 @@ import (
 	"apus/impl/middleware/copy"
 	"apus/impl/s3/s3err"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning"
 	"apus/impl/web"
 )
@@ -74,7 +75,7 @@ func (h *aclHandler) changeInPlace(derive func(object http.Header) (http.Header,
 func (h *aclHandler) rewrite(header, change http.Header) error {
 	c := h.call
 	r := c.request(web.MethodRewrite, c.bucket, c.key)
-	if id := header.Get(versioning.StoredHeader); id != "" {
+	if id := header.Get(versioned.StoredIDHeader); id != "" {
 		r.SetQuery(url.Values{"version-id": {id}})
 	}
 	r.Header.Set(versioning.RewriteHeader, metaupdate.DataTimestamp(header).Internal())

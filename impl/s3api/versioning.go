@@ -12,7 +12,7 @@ import (
 	"apus/impl/s3/replication"
 	"apus/impl/s3/s3err"
 	"apus/impl/swift"
-	"apus/impl/versioning"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -21,7 +21,7 @@ func (f *filter) supportsVersioning() bool { return f.capabilities()["object_ver
 
 // versionOf returns the id under which the version that a response describes is stored: a timestamp,
 // which the null version also has once it is archived, or "null" for a plain object.
-func versionOf(h http.Header) string { return cmp.Or(h.Get(versioning.StoredHeader), "null") }
+func versionOf(h http.Header) string { return cmp.Or(h.Get(versioned.StoredIDHeader), "null") }
 
 type versioningConfiguration struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ VersioningConfiguration"`

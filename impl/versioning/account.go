@@ -10,6 +10,7 @@ import (
 
 	"apus/impl/config"
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -68,12 +69,12 @@ func hiddenRange(clientQuery url.Values) url.Values {
 		if !q.Has(name) {
 			continue
 		}
-		if hidden, ok := hiddenContainer(q.Get(name)); ok {
+		if hidden, ok := versioned.Container(q.Get(name)); ok {
 			q[name] = []string{hidden}
 		}
 	}
 	if !q.Has("prefix") {
-		q.Set("prefix", reserved+"versions")
+		q.Set("prefix", swift.Reserved+"versions")
 	}
 	return q
 }
@@ -83,7 +84,7 @@ func addContainers(items, hidden []entry) []entry {
 	byName := map[string]entry{}
 	for _, h := range hidden {
 		if name := h.text("name"); name != "" {
-			byName[clientContainer(name)] = h
+			byName[versioned.BucketOf(name)] = h
 		}
 	}
 	for _, e := range items {
@@ -93,8 +94,8 @@ func addContainers(items, hidden []entry) []entry {
 		}
 	}
 	for _, h := range hidden {
-		name := clientContainer(h.text("name"))
-		if byName[name] == nil || strings.HasPrefix(name, reserved) {
+		name := versioned.BucketOf(h.text("name"))
+		if byName[name] == nil || strings.HasPrefix(name, swift.Reserved) {
 			continue
 		}
 		delete(byName, name)

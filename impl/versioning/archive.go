@@ -12,15 +12,16 @@ import (
 	"apus/impl/lib/quorum"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
 // archiveCurrent archives the current object if it is a plain one, and returns the state that
 // it found. It returns an error response if the client's request must not proceed.
-func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.Response) {
+func (o *objectRequest) archiveCurrent(ctx context.Context) (versioned.Current, *web.Response) {
 	for range maxRepairs {
 		cur, errResp := o.archiveOnce(ctx)
-		if errResp != nil || !cur.plain {
+		if errResp != nil || !cur.Plain {
 			return cur, errResp
 		}
 		// The copy can take minutes. Meanwhile a write with versioning suspended may have replaced the
@@ -30,29 +31,29 @@ func (o *objectRequest) archiveCurrent(ctx context.Context) (currentState, *web.
 			errResp.Discard()
 			return cur, nil
 		}
-		if errResp != nil || !now.plain || now.written == cur.written || !o.s3() && !now.id.After(cur.id) {
+		if errResp != nil || !now.Plain || now.Written == cur.Written || !o.s3() && !now.ID.After(cur.ID) {
 			return cur, errResp
 		}
 	}
-	return currentState{}, web.NewResponse(http.StatusServiceUnavailable)
+	return versioned.Current{}, web.NewResponse(http.StatusServiceUnavailable)
 }
 
-func (o *objectRequest) archiveOnce(ctx context.Context) (currentState, *web.Response) {
+func (o *objectRequest) archiveOnce(ctx context.Context) (versioned.Current, *web.Response) {
 	cur, superseded, errResp := o.archive(ctx, copyPlan{order: asOriginal})
-	if errResp == nil && !superseded && cur.plain && o.s3() && cur.modified != cur.written {
+	if errResp == nil && !superseded && cur.Plain && o.s3() && cur.Modified != cur.Written {
 		// The metadata of an earlier copy, such as the mark that Object Lock sets on replacing it, outlasts older data.
-		head := o.head(ctx, cur.id)
+		head := o.head(ctx, cur.ID)
 		head.Discard()
-		superseded = !head.OK() || o.parseCurrent(head).modified.Ticks() > cur.written.Ticks()
+		superseded = !head.OK() || o.parseCurrent(head).Modified.Ticks() > cur.Written.Ticks()
 	}
 	for n := 0; superseded; n++ { // by an earlier copy or a tombstone, and the object may still be current
 		if n == maxRepairs {
-			return currentState{}, web.NewResponse(http.StatusServiceUnavailable)
+			return versioned.Current{}, web.NewResponse(http.StatusServiceUnavailable)
 		}
-		cur, superseded, errResp = o.archiveAgain(ctx, cur.id)
+		cur, superseded, errResp = o.archiveAgain(ctx, cur.ID)
 	}
-	if errResp == nil && cur.plain && o.s3() {
-		errResp = o.confirmNullRow(ctx, cur.id)
+	if errResp == nil && cur.Plain && o.s3() {
+		errResp = o.confirmNullRow(ctx, cur.ID)
 	}
 	return cur, errResp
 }
@@ -78,7 +79,7 @@ type copyPlan struct {
 
 // planSecondCopy returns the plan for replacing what head describes: a copy, a tombstone or nothing.
 func (o *objectRequest) planSecondCopy(head *web.Response) copyPlan {
-	now, stored := o.mover.Now(), o.parseCurrent(head).modified
+	now, stored := o.mover.Now(), o.parseCurrent(head).Modified
 	switch rival := head.OK() && !o.lockedBucket; {
 	case rival && stored.IsRewrite():
 		return copyPlan{afterRival, stored.WithOffset(stored.Offset() + swift.OffsetStep)}
@@ -95,7 +96,7 @@ func (o *objectRequest) planSecondCopy(head *web.Response) copyPlan {
 
 // archiveAgain replaces the copy or tombstone that is stored under id. It chooses the timestamp before it reads
 // the object: a deletion of the null version that the read misses is then later, however slow the copy is.
-func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (cur currentState, superseded bool, errResp *web.Response) {
+func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (cur versioned.Current, superseded bool, errResp *web.Response) {
 	head := o.head(ctx, id)
 	if head.Discard(); !head.OK() && head.Status != http.StatusNotFound {
 		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
@@ -104,14 +105,14 @@ func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (c
 	if cur, superseded, errResp = o.archive(ctx, plan); superseded { // a rival's copy will do
 		head = o.head(ctx, id)
 		head.Discard()
-		superseded = !head.OK() || plan.at.After(o.parseCurrent(head).written)
+		superseded = !head.OK() || plan.at.After(o.parseCurrent(head).Written)
 	}
 	return cur, superseded, errResp
 }
 
 // archive copies a plain current object to the versions container. The plan applies to S3, for which
 // superseded reports that the copy has lost to another write.
-func (o *objectRequest) archive(ctx context.Context, plan copyPlan) (cur currentState, superseded bool, errResp *web.Response) {
+func (o *objectRequest) archive(ctx context.Context, plan copyPlan) (cur versioned.Current, superseded bool, errResp *web.Response) {
 	opened := o.mover.Now()
 	current := o.mover.Open(ctx, o.req, o.version, o.path)
 	if current.Status == http.StatusNotFound {
@@ -131,7 +132,7 @@ func (o *objectRequest) archive(ctx context.Context, plan copyPlan) (cur current
 		current.Discard()
 		return cur, false, nil
 	}
-	if cur.modified.IsZero() {
+	if cur.Modified.IsZero() {
 		current.Abandon()
 		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
 	}
@@ -141,7 +142,7 @@ func (o *objectRequest) archive(ctx context.Context, plan copyPlan) (cur current
 	case plan.order == asOriginal:
 		stamp = o.copyTimestamp(cur, opened)
 	case plan.order == afterRival: // another request may choose that timestamp too, and store its copy on a single node
-		stamp = secondCopyTimestamp(plan.at, o.copyTimestamp(cur, opened), cur.written)
+		stamp = secondCopyTimestamp(plan.at, o.copyTimestamp(cur, opened), cur.Written)
 		current.Header.Set(swift.BackendRequireQuorum, "true")
 	}
 	if o.s3() {
@@ -149,13 +150,13 @@ func (o *objectRequest) archive(ctx context.Context, plan copyPlan) (cur current
 			current.Abandon()
 			return cur, false, errResp
 		}
-		markNull(current.Header, cur.id)
+		markNull(current.Header, cur.ID)
 	}
-	objectlock.SetArchivedAs(o.req.Header, o.versionPath(cur.id))
-	stored := o.storeCopy(ctx, o.versionPath(cur.id), current, stamp)
+	objectlock.SetArchivedAs(o.req.Header, o.versionPath(cur.ID))
+	stored := o.storeCopy(ctx, o.versionPath(cur.ID), current, stamp)
 	if o.s3() && errors.Is(objectlock.Refusal(stored.Header), objectlock.ErrLocked) {
 		stored.Discard()
-		return cur, false, o.updateLockedCopy(ctx, cur.id, current.Header)
+		return cur, false, o.updateLockedCopy(ctx, cur.ID, current.Header)
 	}
 	if o.lockedBucket && stored.Status == http.StatusForbidden { // the guard of a rival's copy; a retry reads the lock
 		stored.Discard()
@@ -167,11 +168,11 @@ func (o *objectRequest) archive(ctx context.Context, plan copyPlan) (cur current
 // copyTimestamp returns the timestamp for the archived copy of a plain object. Two copies with different metadata
 // get different offsets, or the replicas could disagree for good. An erasure-coded object without an offset gets
 // none, because Python Swift before 2.37.1 can rebuild a corrupt fragment of one that has.
-func (o *objectRequest) copyTimestamp(cur currentState, opened swift.Timestamp) swift.Timestamp {
-	if o.coded && cur.written.Offset() == 0 {
-		return cur.written
+func (o *objectRequest) copyTimestamp(cur versioned.Current, opened swift.Timestamp) swift.Timestamp {
+	if o.coded && cur.Written.Offset() == 0 {
+		return cur.Written
 	}
-	return cur.written.Copied(cur.modified, opened)
+	return cur.Written.Copied(cur.Modified, opened)
 }
 
 // secondCopyTimestamp adds to stamp what copyTimestamp has added to written, the object's timestamp, to get first.

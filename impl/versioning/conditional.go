@@ -9,6 +9,7 @@ import (
 	"apus/impl/host"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -47,10 +48,10 @@ const (
 // orderAfter chooses the id of a conditional write's version, which must be newer than the object
 // on which the condition holds. The proxy app refuses the link if it is not, so the id has to be
 // after cur even if another proxy's clock is ahead.
-func (o *objectRequest) orderAfter(ctx context.Context, cur currentState) {
-	lead := cur.modified.Time().Sub(o.mover.Clock.Now())
+func (o *objectRequest) orderAfter(ctx context.Context, cur versioned.Current) {
+	lead := cur.Modified.Time().Sub(o.mover.Clock.Now())
 	if given, err := swift.ParseTimestamp(o.req.Header.Get("X-Timestamp")); err == nil {
-		if lead <= maxClockWait || given.After(cur.modified) { // otherwise retries would be refused until the clock has caught up
+		if lead <= maxClockWait || given.After(cur.Modified) { // otherwise retries would be refused until the clock has caught up
 			o.req.Header.Set(swift.BackendVersionID, given.VersionID().Internal())
 		}
 		return
@@ -58,7 +59,7 @@ func (o *objectRequest) orderAfter(ctx context.Context, cur currentState) {
 	if lead <= maxClockWait {
 		_ = host.Sleep(ctx, lead) // the write itself notices a disconnect
 	}
-	id, last := o.mover.Now(), cur.modified
+	id, last := o.mover.Now(), cur.Modified
 	if !id.After(last) {
 		// Concurrent writes must not share an id: the one that loses deletes its version. The next tick is that of a rewrite.
 		id = o.idsAhead.Next(swift.NewTimestamp(last.Ticks()+2+rand.Int64N(idJitter), 0).Time())
@@ -99,7 +100,7 @@ func (o *objectRequest) removeUnlinked(ctx context.Context, id swift.Timestamp, 
 	}
 	// A concurrent S3 delete may have made this version current.
 	cur, errResp := o.loadCurrent(ctx)
-	if errResp == nil && (cur.linksTo(id) || o.s3() && cur.absent() && cur.modified.After(id)) {
+	if errResp == nil && (cur.LinksTo(id) || o.s3() && cur.Absent() && cur.Modified.After(id)) {
 		errResp = o.repairLink(ctx)
 	}
 	if errResp != nil { // a rejection would promise that nothing has changed

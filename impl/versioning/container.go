@@ -11,6 +11,7 @@ import (
 	"apus/impl/db/merge"
 	"apus/impl/queue/rows"
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -19,7 +20,7 @@ import (
 func (f *filter) serveContainer(ctx context.Context, client *web.Request, version string, path swift.Path) *web.Response {
 	req := *client
 	req.Header = client.Header.Clone()
-	_, set := req.Header[enabledHeader]
+	_, set := req.Header[versioned.EnabledHeader]
 	switch {
 	case set && (req.Method == http.MethodPut || req.Method == http.MethodPost):
 		return f.setEnabled(ctx, &req, version, path)
@@ -31,8 +32,8 @@ func (f *filter) serveContainer(ctx context.Context, client *web.Request, versio
 		declareVersionListing(&req)
 	}
 	resp := f.next.Serve(ctx, &req)
-	showEnabled(resp.Header)
-	hidden := archive.ContainerOf(resp.Header.Get(locationSysmeta))
+	versioned.ShowEnabled(resp.Header)
+	hidden := archive.ContainerOf(resp.Header.Get(versioned.ContainerSysmeta))
 	if hidden != "" {
 		f.addBytes(ctx, &req, resp, swift.Path{Account: path.Account, Container: hidden})
 	}
@@ -41,15 +42,9 @@ func (f *filter) serveContainer(ctx context.Context, client *web.Request, versio
 	}
 	if hidden == "" {
 		// The settings in the response may be stale, so look for versions anyway.
-		hidden, _ = hiddenContainer(path.Container)
+		hidden, _ = versioned.Container(path.Container)
 	}
 	return f.listing(ctx, &req, resp, path, hidden)
-}
-
-func showEnabled(h http.Header) {
-	if v, ok := h[enabledSysmeta]; ok {
-		h[enabledHeader] = v
-	}
 }
 
 // addBytes adds the bytes used by the versions to the container's X-Container-Bytes-Used.
@@ -83,14 +78,14 @@ func (f *filter) setEnabled(ctx context.Context, req *web.Request, version strin
 		return web.HTML(http.StatusBadRequest, "Cannot enable object versioning on a container "+
 			"configured as source of container syncing.")
 	}
-	enable := config.Truth(req.Header.Get(enabledHeader))
-	req.Header.Set(enabledSysmeta, map[bool]string{true: "True", false: "False"}[enable])
+	enable := config.Truth(req.Header.Get(versioned.EnabledHeader))
+	req.Header.Set(versioned.EnabledSysmeta, map[bool]string{true: "True", false: "False"}[enable])
 	if !enable && !req.Meta.S3Versioning { // S3 writes delete markers while versioning is suspended
 		return f.applySetting(ctx, req, path)
 	}
-	hidden, ok := hiddenContainer(path.Container)
+	hidden, ok := versioned.Container(path.Container)
 	if !ok {
-		return web.HTML(http.StatusBadRequest, "Invalid reserved-namespace container")
+		return web.HTML(http.StatusBadRequest, "Invalid swift.Reserved-namespace container")
 	}
 	if req.Method == http.MethodPost {
 		if errResp := f.cancelPendingDeletion(ctx, req, containerInfo, path); errResp != nil {
@@ -107,7 +102,7 @@ func (f *filter) setEnabled(ctx context.Context, req *web.Request, version strin
 	if errResp := f.announceVersioning(ctx, req, containerInfo, path); errResp != nil {
 		return errResp
 	}
-	req.Header.Set(locationSysmeta, swift.QuotePath(hidden))
+	req.Header.Set(versioned.ContainerSysmeta, swift.QuotePath(hidden))
 	resp := f.applySetting(ctx, req, path)
 	// After a 5xx, or a 404 for a container that only a minority has, some replica may refer to the new versions container.
 	refused := resp.Status/100 == 4 && (resp.Status != http.StatusNotFound || !containerInfo.OK()) &&
@@ -195,7 +190,7 @@ func authorizeContainerWrite(ctx context.Context, req *web.Request) *web.Respons
 
 func (f *filter) applySetting(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	resp := f.writeSettings(ctx, req, path)
-	showEnabled(resp.Header)
+	versioned.ShowEnabled(resp.Header)
 	return resp
 }
 
@@ -290,7 +285,7 @@ func (f *filter) bucketDeleted(ctx context.Context, req *web.Request, path swift
 // unusedVersionsContainer returns the name of the container's versions container if that exists and
 // is empty. A failed attempt to enable versioning leaves one that the container does not refer to.
 func (f *filter) unusedVersionsContainer(ctx context.Context, req *web.Request, path swift.Path) string {
-	name, ok := hiddenContainer(path.Container)
+	name, ok := versioned.Container(path.Container)
 	if !ok || !info.Container(ctx, f.next, req, path.Account, name).OK() {
 		return ""
 	}

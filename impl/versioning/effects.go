@@ -8,6 +8,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -37,7 +38,7 @@ func (o *objectRequest) effectsOn(ctx context.Context, version effect.Target) []
 	case http.MethodPut: // the version becomes current
 		return []effect.Effect{{Kind: effect.Add, On: version.Current()}, read}
 	case http.MethodDelete:
-		if version.Version == nullVersion && !o.s3() && o.mayBeLinked(ctx) { // Swift deletes whatever is current
+		if version.Version == versioned.NullID && !o.s3() && o.mayBeLinked(ctx) { // Swift deletes whatever is current
 			return []effect.Effect{destroy, {Kind: effect.Hide, On: version.Current()}}
 		}
 		return []effect.Effect{destroy}
@@ -54,7 +55,7 @@ func (o *objectRequest) mayBeLinked(ctx context.Context) bool {
 	if errResp != nil {
 		errResp.Discard()
 	}
-	return errResp != nil || cur.linked
+	return errResp != nil || cur.Linked
 }
 
 // declareVersionListing declares the effects of a container's GET with the parameter versions.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 )
 
 // Clients delete the versions that a listing calls noncurrent, so it must not say that of one that is current or about to be.
@@ -22,7 +23,7 @@ const (
 type keyRows struct {
 	key string
 	// listed is the row in the bucket. Its timestamps include POSTs.
-	listed currentState
+	listed versioned.Current
 	// top is the ID of the newest row in the versions container.
 	top         swift.Timestamp
 	topIsMarker bool
@@ -36,10 +37,10 @@ type keyRows struct {
 func (k *keyRows) agree(strong bool, now time.Time) bool {
 	age := now.Sub(k.top.Time())
 	switch {
-	case k.listed.linked:
-		return k.listed.id == k.top || k.partial && k.listed.id.After(k.top)
-	case k.listed.plain: // without a record, a POST can date the row after an upload in progress
-		return k.listed.id.After(k.top) && (strong || age > maxUploadTime)
+	case k.listed.Linked:
+		return k.listed.ID == k.top || k.partial && k.listed.ID.After(k.top)
+	case k.listed.Plain: // without a record, a POST can date the row after an upload in progress
+		return k.listed.ID.After(k.top) && (strong || age > maxUploadTime)
 	case k.linkUnread:
 		return false
 	}
@@ -50,14 +51,14 @@ func (k *keyRows) agree(strong bool, now time.Time) bool {
 }
 
 // reachedBy reports whether a state of the key is that of the newest row or a later one.
-func (k *keyRows) reachedBy(actual currentState) bool {
-	return !actual.id.Before(k.top) && (!actual.absent() || k.topIsMarker)
+func (k *keyRows) reachedBy(actual versioned.Current) bool {
+	return !actual.ID.Before(k.top) && (!actual.Absent() || k.topIsMarker)
 }
 
 // keyView says how the rows of a key are listed.
 type keyView struct {
 	// shown is the state that the listing shows, and actual the one that has been read from the key, if any.
-	shown, actual currentState
+	shown, actual versioned.Current
 	// Versions after pendingAfter are about to be current, unless their writes fail. It is zero if there can be none.
 	pendingAfter swift.Timestamp
 	// Versions after deletedAfter are not in the shown state, mostly because they have been deleted since. It may be zero.
@@ -66,41 +67,41 @@ type keyView struct {
 
 // view returns the view of rows that do not agree. actual has been read after them, and newest after that: it is the ID
 // of the key's newest row, or zero if there is none.
-func (k *keyRows) view(actual currentState, newest swift.Timestamp, strong bool, now time.Time) keyView {
-	if k.listed.modified.Ticks() > actual.modified.Ticks() && !strong { // the object may be only on handoff nodes
+func (k *keyRows) view(actual versioned.Current, newest swift.Timestamp, strong bool, now time.Time) keyView {
+	if k.listed.Modified.Ticks() > actual.Modified.Ticks() && !strong { // the object may be only on handoff nodes
 		actual = k.listed
 	}
 	v := keyView{shown: actual, actual: actual}
 	if !k.partial && k.lacks(actual, newest) { // so all listed versions are noncurrent, and an earlier state is safe to show
-		if v.shown = k.listed; !k.listed.id.After(k.top) {
-			v.shown = currentState{linked: true, id: k.top}
+		if v.shown = k.listed; !k.listed.ID.After(k.top) {
+			v.shown = versioned.Current{Linked: true, ID: k.top}
 		}
 	} else if newest.Before(k.top) {
 		v.deletedAfter = swift.NewTimestamp(newest.Ticks(), newest.Offset()+1)
 	}
 	if !strong {
-		v.pendingAfter = swift.NewTimestamp(max(actual.lastApplied().Ticks(), swift.TimestampOf(now.Add(-maxUploadTime)).Ticks()), 0)
+		v.pendingAfter = swift.NewTimestamp(max(lastApplied(actual).Ticks(), swift.TimestampOf(now.Add(-maxUploadTime)).Ticks()), 0)
 	}
 	return v
 }
 
 // lacks reports whether the current version or delete marker is in none of the rows.
-func (k *keyRows) lacks(actual currentState, newest swift.Timestamp) bool {
+func (k *keyRows) lacks(actual versioned.Current, newest swift.Timestamp) bool {
 	switch {
-	case actual.plain:
-		return !k.listed.plain
-	case actual.linked:
-		return actual.id.After(k.top)
+	case actual.Plain:
+		return !k.listed.Plain
+	case actual.Linked:
+		return actual.ID.After(k.top)
 	}
-	return newest.After(k.top) && actual.id.After(k.top)
+	return newest.After(k.top) && actual.ID.After(k.top)
 }
 
 // lastApplied returns the ID after which an unfinished write can still make its version current. It is never zero.
-func (c *currentState) lastApplied() swift.Timestamp {
-	if c.linked && c.written.IsMovedLink() { // a write that loses to it repairs the link
-		return c.id
+func lastApplied(c versioned.Current) swift.Timestamp {
+	if c.Linked && c.Written.IsMovedLink() { // a write that loses to it repairs the link
+		return c.ID
 	}
-	return swift.NewTimestamp(max(c.written.Ticks(), 1), 0)
+	return swift.NewTimestamp(max(c.Written.Ticks(), 1), 0)
 }
 
 // pending reports whether a version may be about to be current.
@@ -110,34 +111,34 @@ func (v *keyView) pending(id swift.Timestamp) bool {
 
 // deleted reports whether a version's row is out of date.
 func (v *keyView) deleted(id swift.Timestamp) bool {
-	return !v.deletedAfter.IsZero() && id.After(v.deletedAfter) && !v.shown.linksTo(id)
+	return !v.deletedAfter.IsZero() && id.After(v.deletedAfter) && !v.shown.LinksTo(id)
 }
 
 // latest reports whether a version or delete marker is current or about to be. Each API has a further rule for the
 // markers of a key without an object.
 func (v *keyView) latest(id swift.Timestamp, marker bool) bool {
 	switch {
-	case v.shown.linksTo(id), v.pending(id):
+	case v.shown.LinksTo(id), v.pending(id):
 		return true
-	case v.actual.id != id:
+	case v.actual.ID != id:
 		return false
-	case v.actual.plain: // this is its copy, which stands in for a missing row
-		return !v.shown.plain
+	case v.actual.Plain: // this is its copy, which stands in for a missing row
+		return !v.shown.Plain
 	}
 	return marker // its DELETE has removed the link, so any newer row is that of a failed write
 }
 
 // currentOfRow interprets a row of the bucket, which showLink has not changed yet. hidden is the versions container.
-func currentOfRow(row entry, hidden string) currentState {
-	cur := currentState{plain: true}
+func currentOfRow(row entry, hidden string) versioned.Current {
+	cur := versioned.Current{Plain: true}
 	if t, err := time.Parse("2006-01-02T15:04:05", row.text("last_modified")); err == nil {
-		cur.id, cur.modified = swift.TimestampOf(t), swift.TimestampOf(t)
+		cur.ID, cur.Modified = swift.TimestampOf(t), swift.TimestampOf(t)
 	}
 	name, _ := linkTarget(row, hidden)
-	if _, id, ok := splitVersionName(name); ok {
-		cur.plain, cur.linked, cur.id = false, true, id
+	if _, id, ok := versioned.ParseName(name); ok {
+		cur.Plain, cur.Linked, cur.ID = false, true, id
 	}
-	cur.written = cur.id
+	cur.Written = cur.ID
 	return cur
 }
 
@@ -148,7 +149,7 @@ func summarize(names, versions []entry, hidden string) (keys []keyRows) {
 		rows[row.text("name")] = row
 	}
 	for _, row := range versions {
-		key, id, ok := splitVersionName(row.text("name"))
+		key, id, ok := versioned.ParseName(row.text("name"))
 		if !ok {
 			continue
 		}

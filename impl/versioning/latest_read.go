@@ -11,6 +11,7 @@ import (
 	"apus/impl/lib/atrest"
 	"apus/impl/lib/panics"
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/record"
 	"apus/impl/web"
 )
@@ -79,7 +80,7 @@ func (s *strongRequest) finishedView(ctx context.Context, k keyRows) (keyView, e
 	}
 	v, err := s.readView(ctx, k, true)
 	if failure != nil { // a client must be able to list a full store, so show the state that GET has
-		v.pendingAfter = v.actual.lastApplied()
+		v.pendingAfter = lastApplied(v.actual)
 		v.deletedAfter = v.pendingAfter
 	}
 	return v, err
@@ -94,7 +95,7 @@ func (o *objectRequest) awaitView(ctx context.Context, k keyRows, waited host.St
 		if err != nil {
 			return k.view(k.listed, k.top, false, now)
 		}
-		unlinked := v.shown.absent() && !k.topIsMarker && !k.partial // the write may have lost to a deletion, and repair the link
+		unlinked := v.shown.Absent() && !k.topIsMarker && !k.partial // the write may have lost to a deletion, and repair the link
 		changing := (v.pending(k.top) || unlinked) && !v.deleted(k.top)
 		worthWaiting := now.Sub(k.top.Time()) < usualWriteTime && waited.Elapsed() < maxWriteWait
 		if !changing || !worthWaiting || host.Sleep(ctx, delay) != nil {
@@ -120,6 +121,6 @@ func (o *objectRequest) readView(ctx context.Context, k keyRows, strong bool) (k
 // newestRow returns the ID of the key's newest row, or zero if it has none.
 func (o *objectRequest) newestRow(ctx context.Context) (swift.Timestamp, *web.Response) {
 	rows := o.versionRows(1)
-	_, id, _ := splitVersionName(rows.peek(ctx).key())
+	_, id, _ := versioned.ParseName(rows.peek(ctx).key())
 	return id, rows.errResp
 }

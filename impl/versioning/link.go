@@ -9,34 +9,18 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
-	"apus/impl/versioning/archive"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
-// currentState describes what the client's container holds under the object's name: a link to
-// a version, a plain object (the null version), or neither.
-type currentState struct {
-	linked, plain bool
-	conditional   bool // the link has tentativeHeader
-	// id is the version that the link leads to, or the one that a plain object becomes when it is
-	// archived. For a tombstone it is the id of the delete marker that may have been written with it.
-	id       swift.Timestamp
-	written  swift.Timestamp // of the PUT or DELETE
-	modified swift.Timestamp // of the last change, including POSTs; zero if unknown
-}
-
-func (c *currentState) linksTo(id swift.Timestamp) bool { return c.linked && c.id == id }
-
-func (c *currentState) absent() bool { return !c.linked && !c.plain }
-
 // loadCurrent reads the object's state from a majority of its replicas.
-func (o *objectRequest) loadCurrent(ctx context.Context) (currentState, *web.Response) {
+func (o *objectRequest) loadCurrent(ctx context.Context) (versioned.Current, *web.Response) {
 	head := o.mover.Request(o.req, http.MethodHead, o.version, o.path)
 	head.Header.Del(swift.BackendAllowReservedNames) // the name comes from the client
 	resp := o.headMajority(ctx, head)
 	if resp.Status != http.StatusNotFound {
 		if errResp := translateError(resp); errResp != nil {
-			return currentState{}, errResp
+			return versioned.Current{}, errResp
 		}
 	}
 	resp.Discard()
@@ -44,24 +28,24 @@ func (o *objectRequest) loadCurrent(ctx context.Context) (currentState, *web.Res
 }
 
 // parseCurrent interprets a 2xx or 404 response to a read with symlink=get.
-func (o *objectRequest) parseCurrent(resp *web.Response) (cur currentState) {
-	if at, ok := archive.WriteTime(resp.Header, swift.BackendTimestamp, "X-Timestamp"); ok {
-		cur.modified = at
+func (o *objectRequest) parseCurrent(resp *web.Response) (cur versioned.Current) {
+	if at, ok := versioned.WriteTime(resp.Header, swift.BackendTimestamp, "X-Timestamp"); ok {
+		cur.Modified = at
 	}
-	cur.written = cur.modified
+	cur.Written = cur.Modified
 	if at, err := swift.ParseTimestamp(resp.Header.Get(swift.BackendDataTimestamp)); err == nil && resp.OK() {
-		cur.written = at
+		cur.Written = at
 	}
-	cur.id = cur.written.VersionID()
+	cur.ID = cur.Written.VersionID()
 	if !resp.OK() {
 		return cur
 	}
 	id, ok := o.versionOfTarget(cmp.Or(resp.Header.Get(linkmeta.TargetHeader), resp.Header.Get(linkmeta.StoredTarget))) // an internal client may lack the symlink filter
-	if cur.linked = ok && resp.Header.Get(versionsSymlinkHeader) == "true"; cur.linked {
-		cur.id, _ = swift.ParseTimestamp(id) // versionOfTarget has parsed it
-		cur.conditional = resp.Header.Get(tentativeHeader) != ""
+	if cur.Linked = ok && resp.Header.Get(versionsSymlinkHeader) == "true"; cur.Linked {
+		cur.ID, _ = swift.ParseTimestamp(id) // versionOfTarget has parsed it
+		cur.Conditional = resp.Header.Get(tentativeHeader) != ""
 	}
-	cur.plain = !cur.linked
+	cur.Plain = !cur.Linked
 	return cur
 }
 
@@ -88,19 +72,19 @@ const maxHandoffTime = 24 * time.Hour
 
 // isGone reports whether the version or delete marker that cur names does not exist. A recent one with a link
 // has existed, and so needs a tombstone.
-func (o *objectRequest) isGone(ctx context.Context, cur currentState) (bool, *web.Response) {
-	resp := o.head(ctx, cur.id)
+func (o *objectRequest) isGone(ctx context.Context, cur versioned.Current) (bool, *web.Response) {
+	resp := o.head(ctx, cur.ID)
 	if resp.Discard(); !resp.OK() && resp.Status != http.StatusNotFound {
 		return false, web.NewResponse(http.StatusServiceUnavailable)
 	}
-	recent := cur.linked && o.mover.Now().Time().Sub(cur.id.Time()) < maxHandoffTime
+	recent := cur.Linked && o.mover.Now().Time().Sub(cur.ID.Time()) < maxHandoffTime
 	return isTombstone(resp) || resp.Status == http.StatusNotFound && !recent, nil
 }
 
 // unlink removes a link with the client's permissions. If the client sent a condition or a
 // timestamp, that determines what is deleted; otherwise only the link that was read is
 // deleted.
-func (o *objectRequest) unlink(ctx context.Context, link currentState) *web.Response {
+func (o *objectRequest) unlink(ctx context.Context, link versioned.Current) *web.Response {
 	req := *o.req
 	req.Header = o.req.Header.Clone()
 	req.SetQuery(nil)
@@ -116,15 +100,15 @@ func (o *objectRequest) unlink(ctx context.Context, link currentState) *web.Resp
 }
 
 // unlinkPreAuthorized removes a link with a pre-authorized request.
-func (o *objectRequest) unlinkPreAuthorized(ctx context.Context, link currentState) *web.Response {
+func (o *objectRequest) unlinkPreAuthorized(ctx context.Context, link versioned.Current) *web.Response {
 	req := o.mover.Request(o.req, http.MethodDelete, o.version, o.path)
 	req.Header.Del(swift.BackendAllowReservedNames)
 	return o.deleteObservedLink(ctx, req, link)
 }
 
 // deleteObservedLink deletes the link that was read. Any later write wins over its tombstone.
-func (o *objectRequest) deleteObservedLink(ctx context.Context, req *web.Request, link currentState) *web.Response {
-	req.Header.Set("X-Timestamp", swift.TombstoneAfter(link.modified, o.mover.Clock.Now()).Internal())
+func (o *objectRequest) deleteObservedLink(ctx context.Context, req *web.Request, link versioned.Current) *web.Response {
+	req.Header.Set("X-Timestamp", swift.TombstoneAfter(link.Modified, o.mover.Clock.Now()).Internal())
 	resp := o.next.Serve(ctx, req)
 	if resp.Status != http.StatusNotFound && resp.Status != http.StatusConflict {
 		if errResp := translateError(resp); errResp != nil {

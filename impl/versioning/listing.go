@@ -13,6 +13,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -47,7 +48,7 @@ func (f *filter) listing(ctx context.Context, req *web.Request, resp *web.Respon
 	}
 	for _, e := range items {
 		name, account := showLink(e, hidden)
-		if object, id, ok := splitVersionName(name); ok {
+		if object, id, ok := versioned.ParseName(name); ok {
 			if req.Meta.S3Versioning {
 				e["last_modified"] = id.ISO() // a link that was moved is newer than its version
 			}
@@ -155,18 +156,18 @@ func versionsRange(clientQuery url.Values) (q url.Values, older, problem string)
 		return nil, "", "version_marker param requires marker"
 	case !clientQuery.Has("version_marker"):
 		if marker != "" {
-			marker = versionPrefix(marker) + ":" // after all timestamps
+			marker = versioned.Prefix(marker) + ":" // after all timestamps
 		}
-	case after == nullVersion:
-		marker = versionPrefix(marker) // before all timestamps
+	case after == versioned.NullID:
+		marker = versioned.Prefix(marker) // before all timestamps
 	default:
 		id, err := swift.ParseTimestamp(after)
 		if err != nil {
 			return nil, "", "invalid version_marker param"
 		}
-		marker, older = versionName(marker, id), marker
+		marker, older = versioned.Name(marker, id), marker
 	}
-	if strings.ContainsAny(clientQuery.Get("delimiter"), "0123456789."+reserved) {
+	if strings.ContainsAny(clientQuery.Get("delimiter"), "0123456789."+swift.Reserved) {
 		return nil, "", "invalid delimiter param" // version names contain these characters
 	}
 	q = url.Values{"marker": {marker}}
@@ -174,7 +175,7 @@ func versionsRange(clientQuery url.Values) (q url.Values, older, problem string)
 		q.Set(name, clientQuery.Get(name))
 	}
 	if clientQuery.Has("prefix") {
-		q.Set("prefix", reserved+clientQuery.Get("prefix"))
+		q.Set("prefix", swift.Reserved+clientQuery.Get("prefix"))
 	}
 	return q, older, ""
 }
@@ -200,10 +201,10 @@ func (p *page) within(keys []keyRows, reverse bool, limit int) []keyRows {
 // outdated reports whether an item is not what the view of its object shows.
 func (p *page) outdated(item entry) bool {
 	v, listed := p.views[item.key()], currentOfRow(item, p.hidden)
-	if v == nil || listed.plain {
-		return v != nil && !v.shown.plain
+	if v == nil || listed.Plain {
+		return v != nil && !v.shown.Plain
 	}
-	return !v.shown.linksTo(listed.id)
+	return !v.shown.LinksTo(listed.ID)
 }
 
 // merge returns all entries of the page, unsorted: unversioned objects, versions,
@@ -224,7 +225,7 @@ func (p *page) merge(versions []entry, reverse bool) []entry {
 			addDir(e.text("subdir"))
 		case p.outdated(e):
 		case version == "":
-			e["version_id"], e["is_latest"] = nullVersion, true
+			e["version_id"], e["is_latest"] = versioned.NullID, true
 			out = append(out, e)
 		default:
 			showLink(e, p.hidden)
@@ -236,11 +237,11 @@ func (p *page) merge(versions []entry, reverse bool) []entry {
 	for _, e := range versions {
 		name, isObject := e["name"].(string)
 		if !isObject {
-			dir, _, _ := strings.Cut(strings.TrimPrefix(e.text("subdir"), reserved), reserved)
+			dir, _, _ := strings.Cut(strings.TrimPrefix(e.text("subdir"), swift.Reserved), swift.Reserved)
 			addDir(dir)
 			continue
 		}
-		object, id, _ := splitVersionName(name)
+		object, id, _ := versioned.ParseName(name)
 		if p.views[object] == nil {
 			continue
 		}
@@ -259,9 +260,9 @@ func (p *page) latestDeleteMarkers(versions []entry, reverse bool) map[string]st
 	newest := map[string]string{}
 	for _, e := range versions {
 		name := e.text("name")
-		object, id, _ := splitVersionName(name)
+		object, id, _ := versioned.ParseName(name)
 		v := p.views[object]
-		if v == nil || !v.shown.absent() || !isMarkerType(e.text("content_type")) {
+		if v == nil || !v.shown.Absent() || !isMarkerType(e.text("content_type")) {
 			continue
 		}
 		if v.pending(id) || v.deleted(id) || object == p.older && !reverse {
@@ -280,12 +281,12 @@ func (p *page) unlisted(listed map[string]bool) []entry {
 	var out []entry
 	for _, name := range slices.Sorted(maps.Keys(p.current)) {
 		e := p.current[name]
-		object, id, ok := parseVersionName(name)
+		object, id, ok := versioned.ParseName(name)
 		if !ok || listed[name] || !strings.HasPrefix(object, p.prefix) {
 			continue
 		}
 		out = append(out, entry{
-			"name": object, "is_latest": true, "version_id": id, "content_type": e["content_type"],
+			"name": object, "is_latest": true, "version_id": id.Internal(), "content_type": e["content_type"],
 			"bytes": e["bytes"], "hash": e["hash"], "last_modified": e["last_modified"],
 		})
 	}

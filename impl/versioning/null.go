@@ -15,6 +15,7 @@ import (
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -34,7 +35,6 @@ import (
 // listing. A write therefore replaces the plain object or the link only after confirmNullRow.
 
 const (
-	nullParameter = ";swift_null_version="
 	// listingType overrides an object's content type in container listings.
 	listingType = "X-Object-Sysmeta-Container-Update-Override-Content-Type"
 
@@ -47,33 +47,20 @@ const (
 // markNull makes the version that is written with header h the null version.
 func markNull(h http.Header, id swift.Timestamp) {
 	if isMarker(h) {
-		h.Set(linkmeta.ListingEtag, swift.EmptyMD5+nullParameter+id.Internal())
+		h.Set(linkmeta.ListingEtag, swift.EmptyMD5+versioned.NullParameter+id.Internal())
 		return
 	}
-	listed := swift.WithoutReservedParameters(h.Get("Content-Type")) + nullParameter + id.Internal()
+	listed := swift.WithoutReservedParameters(h.Get("Content-Type")) + versioned.NullParameter + id.Internal()
 	if size := h.Get(sloSize); size != "" {
 		listed += ";swift_bytes=" + size
 	}
 	h.Set(listingType, listed)
 }
 
-// cutNull removes the parameter from a value and reports whether it names the version id.
-func cutNull(value, id string) (rest string, null bool) {
-	rest, after, found := strings.CutLast(value, nullParameter)
-	if !found {
-		return value, false
-	}
-	named, more, found := strings.Cut(after, ";")
-	if found {
-		rest += ";" + more
-	}
-	return rest, named == id
-}
-
 // takeNull removes the parameter from a row and reports whether it is a null version.
 func (e entry) takeNull(id string) (null bool) {
 	for _, key := range [...]string{"content_type", "hash"} {
-		if rest, is := cutNull(e.text(key), id); rest != e.text(key) {
+		if rest, is := versioned.CutNull(e.text(key), id); rest != e.text(key) {
 			e[key], null = rest, null || is
 		}
 	}
@@ -82,43 +69,33 @@ func (e entry) takeNull(id string) (null bool) {
 
 // isNull reports whether the version that is stored under id with header h is a null version.
 func isNull(h http.Header, id string) bool {
-	_, nullObject := cutNull(h.Get(listingType), id)
-	_, nullMarker := cutNull(h.Get(linkmeta.ListingEtag), id)
+	_, nullObject := versioned.CutNull(h.Get(listingType), id)
+	_, nullMarker := versioned.CutNull(h.Get(linkmeta.ListingEtag), id)
 	return nullObject || nullMarker
-}
-
-// ArchiveID returns the id under which the version with the response header h is stored, or under which a
-// plain object will be archived. It returns "" if h describes no version.
-func ArchiveID(h http.Header) string {
-	if id := h.Get(StoredHeader); id != "" || h.Get(versionHeader) != nullVersion {
-		return id
-	}
-	written, _ := archive.WriteTime(h, swift.BackendDataTimestamp, swift.BackendTimestamp, "X-Timestamp")
-	return written.VersionID().Internal()
 }
 
 // setVersionIDs sets the id headers of a stored version and removes the filter's internal
 // markers from h.
 func (o *objectRequest) setVersionIDs(h http.Header, id string) {
 	null := isNull(h, id)
-	if strings.Contains(h.Get(listingType), nullParameter) {
+	if strings.Contains(h.Get(listingType), versioned.NullParameter) {
 		h.Del(listingType)
 	}
 	h.Del(tentativeHeader)
-	h.Set(StoredHeader, id)
+	h.Set(versioned.StoredIDHeader, id)
 	if o.s3() && null {
-		id = nullVersion
+		id = versioned.NullID
 	}
-	h.Set(versionHeader, id)
+	h.Set(versioned.IDHeader, id)
 }
 
 // listNulls returns the ids of the null versions in the versions container, newest first.
 func (o *objectRequest) listNulls(ctx context.Context) (ids []swift.Timestamp, errResp *web.Response) {
 	list := o.versionRows(o.limits.ContainerListingLimit)
-	swift.ListingFilter{Parameter: nullParameter}.SetHeader(list.request.Header)
+	swift.ListingFilter{Parameter: versioned.NullParameter}.SetHeader(list.request.Header)
 	for ; list.peek(ctx) != nil; list.pop() {
 		row := list.peek(ctx)
-		if _, id, ok := splitVersionName(row.key()); ok && row.takeNull(id.Internal()) {
+		if _, id, ok := versioned.ParseName(row.key()); ok && row.takeNull(id.Internal()) {
 			ids = append(ids, id)
 		}
 	}
@@ -141,7 +118,7 @@ func (o *objectRequest) confirmNullRow(ctx context.Context, id swift.Timestamp) 
 
 // lacksNullRow reports whether the null version id needs a row that no container replica has yet.
 func (o *objectRequest) lacksNullRow(ctx context.Context, id swift.Timestamp) (bool, *web.Response) {
-	name := versionName(o.path.Object, id)
+	name := versioned.Name(o.path.Object, id)
 	req := o.mover.Request(o.req, http.MethodGet, "v1", swift.Path{Account: o.path.Account, Container: o.hidden})
 	req.SetQuery(url.Values{"prefix": {name}})
 	info.RequireStableRows(req)
@@ -161,10 +138,10 @@ func isTombstone(resp *web.Response) bool {
 
 // chooseNull returns the id of the key's null version, given those in the versions container,
 // or zero if there is none.
-func (o *objectRequest) chooseNull(ctx context.Context, cur currentState, stored []swift.Timestamp) (swift.Timestamp, *web.Response) {
+func (o *objectRequest) chooseNull(ctx context.Context, cur versioned.Current, stored []swift.Timestamp) (swift.Timestamp, *web.Response) {
 	switch {
-	case cur.plain, cur.linked && slices.Contains(stored, cur.id):
-		return cur.id, nil
+	case cur.Plain, cur.Linked && slices.Contains(stored, cur.ID):
+		return cur.ID, nil
 	case len(stored) == 0:
 		return swift.Timestamp{}, nil
 	case len(stored) == 1:
@@ -197,8 +174,8 @@ func (o *objectRequest) markerReplacesNull(ctx context.Context, id swift.Timesta
 	case errResp != nil:
 		return false, errResp
 	case h.Get(tentativeHeader) == "":
-		return !cur.linked || cur.id.After(id), nil
-	case !cur.absent() || cur.id != id: // its condition is known to have held only if its own DELETE has removed the link
+		return !cur.Linked || cur.ID.After(id), nil
+	case !cur.Absent() || cur.ID != id: // its condition is known to have held only if its own DELETE has removed the link
 		return false, nil
 	}
 	current, errResp := o.newest(ctx, cur, swift.Timestamp{})
@@ -215,7 +192,7 @@ func (o *objectRequest) readArchivedNull(ctx context.Context) *web.Response {
 			return resp
 		}
 		cur, errResp := o.loadCurrent(ctx)
-		if errResp == nil && cur.written == seen {
+		if errResp == nil && cur.Written == seen {
 			return resp
 		}
 		if resp.Discard(); errResp != nil {
@@ -238,14 +215,14 @@ func (o *objectRequest) searchNull(ctx context.Context) (*web.Response, swift.Ti
 	}
 	resp.Discard()
 	cur := o.parseCurrent(resp)
-	seen := cur.written
-	if cur.plain {
+	seen := cur.Written
+	if cur.Plain {
 		resp := o.readNull(ctx)
 		if resp.Status != http.StatusNotFound {
 			return resp, seen
 		}
 		resp.Discard() // it has just been archived or deleted
-		if cur = (currentState{}); !info.RequiresMajority(o.req) {
+		if cur = (versioned.Current{}); !info.RequiresMajority(o.req) {
 			seen = swift.Timestamp{} // or another replica has responded, a stale one
 		}
 	}
@@ -286,7 +263,7 @@ func (o *objectRequest) deleteVersions(ctx context.Context, ids []swift.Timestam
 // dropHiddenNulls removes all null versions except the key's visible one, whose id it returns.
 // It must run before that one is archived or deleted, or a hidden one could take its place. A request
 // that may still be refused must set keepNewer, because a newer one can belong to a DELETE in progress.
-func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur currentState, keepNewer bool) (id swift.Timestamp, droppedNewer bool, errResp *web.Response) {
+func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur versioned.Current, keepNewer bool) (id swift.Timestamp, droppedNewer bool, errResp *web.Response) {
 	stored, errResp := o.listNulls(ctx)
 	if errResp != nil {
 		return id, false, errResp
@@ -301,7 +278,7 @@ func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur currentState, k
 		if errResp != nil {
 			return id, false, errResp
 		}
-		if now.written != cur.written {
+		if now.Written != cur.Written {
 			hidden = slices.DeleteFunc(hidden, func(t swift.Timestamp) bool { return t.After(id) })
 		}
 	}
@@ -334,19 +311,19 @@ func (o *objectRequest) deleteNull(ctx context.Context) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
-	denial := o.mover.AuthorizeWrite(ctx, o.versionRequest(cur.id))
+	denial := o.mover.AuthorizeWrite(ctx, o.versionRequest(cur.ID))
 	mayDeleteVersions := denial == nil
 	if denial != nil {
 		denial.Discard()
 	}
-	id, droppedNewer, errResp := o.dropHiddenNulls(ctx, cur, !mayDeleteVersions && !cur.plain || o.conditional())
+	id, droppedNewer, errResp := o.dropHiddenNulls(ctx, cur, !mayDeleteVersions && !cur.Plain || o.conditional())
 	if errResp == nil && droppedNewer { // a marker, whose DELETE may have removed the link meanwhile
 		errResp = o.repairLink(ctx)
 	}
 	switch {
 	case errResp != nil:
 		return errResp
-	case cur.plain:
+	case cur.Plain:
 		return o.deletePlain(ctx, cur)
 	case !id.IsZero():
 		return o.deleteAndRelink(ctx, id)
@@ -362,8 +339,8 @@ func (o *objectRequest) deleteNull(ctx context.Context) *web.Response {
 }
 
 // deletePlain deletes a null version that is stored under the object's own name.
-func (o *objectRequest) deletePlain(ctx context.Context, cur currentState) *web.Response {
-	next, errResp := o.newest(ctx, cur, cur.id)
+func (o *objectRequest) deletePlain(ctx context.Context, cur versioned.Current) *web.Response {
+	next, errResp := o.newest(ctx, cur, cur.ID)
 	if errResp != nil {
 		return errResp
 	}
@@ -373,7 +350,7 @@ func (o *objectRequest) deletePlain(ctx context.Context, cur currentState) *web.
 	case o.conditional():
 		req := *o.req
 		req.Header = o.req.Header.Clone()
-		req.Header.Set(swift.BackendIfWritten, cur.written.Internal()) // not the link of a concurrent PUT
+		req.Header.Set(swift.BackendIfWritten, cur.Written.Internal()) // not the link of a concurrent PUT
 		if resp = o.next.Serve(ctx, &req); resp.Status == http.StatusNotFound || resp.Status == http.StatusPreconditionFailed {
 			return o.deleteReplacedPlain(ctx, cur, resp)
 		}
@@ -385,7 +362,7 @@ func (o *objectRequest) deletePlain(ctx context.Context, cur currentState) *web.
 	if !resp.OK() && resp.Status != http.StatusNotFound {
 		return resp
 	}
-	errResp = o.deleteVersions(ctx, []swift.Timestamp{cur.id}, resp.Header) // a PUT may be about to archive it
+	errResp = o.deleteVersions(ctx, []swift.Timestamp{cur.ID}, resp.Header) // a PUT may be about to archive it
 	if errResp == nil && o.conditional() {
 		errResp = o.dropTentativeNulls(ctx, began)
 	}
@@ -404,20 +381,20 @@ func (o *objectRequest) deletePlain(ctx context.Context, cur currentState) *web.
 
 // deleteReplacedPlain continues a conditional DELETE that got resp, a 404 or 412, for the plain object cur.
 // A concurrent write may have archived the object, and the condition then applies to the copy.
-func (o *objectRequest) deleteReplacedPlain(ctx context.Context, cur currentState, resp *web.Response) *web.Response {
+func (o *objectRequest) deleteReplacedPlain(ctx context.Context, cur versioned.Current, resp *web.Response) *web.Response {
 	now, errResp := o.loadCurrent(ctx)
-	if errResp == nil && now.plain && now.written == cur.written && resp.Status == http.StatusPreconditionFailed {
+	if errResp == nil && now.Plain && now.Written == cur.Written && resp.Status == http.StatusPreconditionFailed {
 		return resp
 	}
 	switch resp.Discard(); {
 	case errResp != nil:
 		return errResp
-	case now.plain && now.written != cur.written: // the condition has not been evaluated on the new null version
+	case now.Plain && now.Written != cur.Written: // the condition has not been evaluated on the new null version
 		conflict := web.NewResponse(http.StatusConflict)
 		conflict.Header.Set(swift.BackendCondition, "conflict")
 		return conflict
 	}
-	return o.deleteAndRelink(ctx, cur.id)
+	return o.deleteAndRelink(ctx, cur.ID)
 }
 
 // dropTentativeNulls removes the null markers of earlier conditional DELETEs, after another conditional
@@ -449,7 +426,7 @@ func (o *objectRequest) replacePlain(ctx context.Context, next *storedVersion) *
 		if errResp != nil {
 			return errResp
 		}
-		if !cur.plain {
+		if !cur.Plain {
 			return web.NewResponse(http.StatusNotFound)
 		}
 		link := o.moveLink(ctx, cur, next)

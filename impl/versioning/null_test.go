@@ -11,7 +11,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/middleware/filtertest"
 	"apus/impl/swift"
-	"apus/impl/versioning"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -142,7 +142,7 @@ func TestRestoreOfNullVersionRacesWithSuspendedWrite(t *testing.T) {
 			for n, overlapped := 0, true; overlapped; n++ {
 				w := newS3Fixture(t)
 				w.play("off a on b off")
-				id := w.s3("HEAD", "c/o?version-id=null", "").Header.Get(versioning.StoredHeader)
+				id := w.s3("HEAD", "c/o?version-id=null", "").Header.Get(versioned.StoredIDHeader)
 				var write, restore, seen int
 				requests := []func(){
 					func() { write = w.s3(method, "c/o", "c").Status },

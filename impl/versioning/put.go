@@ -12,6 +12,7 @@ import (
 	"apus/impl/queue/expiry"
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -270,7 +271,7 @@ func (o *objectRequest) setLinkHeaders(h http.Header, t target, at swift.Timesta
 // addHeaders sets the version's ETag and id on resp.
 func (t *target) addHeaders(resp *web.Response) *web.Response {
 	resp.Header.Set("Etag", t.etag)
-	resp.Header.Set(versionHeader, t.id.Internal())
+	resp.Header.Set(versioned.IDHeader, t.id.Internal())
 	return resp
 }
 
@@ -310,17 +311,17 @@ func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
 		resp.Discard()
 		return errResp
 	}
-	resp.Header.Set(versionHeader, id.Internal())
+	resp.Header.Set(versioned.IDHeader, id.Internal())
 	resp.Header.Set(swift.BackendContentType, archive.DeleteMarker)
 	if !null {
 		return resp
 	}
-	resp.Header.Set(versionHeader, nullVersion)
+	resp.Header.Set(versioned.IDHeader, versioned.NullID)
 	return o.dropNullsBefore(ctx, id, cur, resp)
 }
 
 // prepareMarker returns the current state, after archiving a plain object that the delete marker does not replace.
-func (o *objectRequest) prepareMarker(ctx context.Context, null bool) (currentState, *web.Response) {
+func (o *objectRequest) prepareMarker(ctx context.Context, null bool) (versioned.Current, *web.Response) {
 	if !null {
 		return o.archiveCurrent(ctx)
 	}
@@ -328,12 +329,12 @@ func (o *objectRequest) prepareMarker(ctx context.Context, null bool) (currentSt
 }
 
 // putMarker writes the delete marker.
-func (o *objectRequest) putMarker(ctx context.Context, cur currentState, null, hasTimestamp bool) (id swift.Timestamp, errResp *web.Response) {
+func (o *objectRequest) putMarker(ctx context.Context, cur versioned.Current, null, hasTimestamp bool) (id swift.Timestamp, errResp *web.Response) {
 	if o.conditional() && !hasTimestamp {
 		o.orderAfter(ctx, cur)
-	} else if o.s3() && !hasTimestamp && cur.modified.Ticks()+1 >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
+	} else if o.s3() && !hasTimestamp && cur.Modified.Ticks()+1 >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
 		// The clock of the proxy that wrote the object is ahead. The offset beats a concurrent rewrite.
-		o.req.Header.Set("X-Timestamp", swift.NewTimestamp(max(cur.modified.Ticks(), o.mover.Now().Ticks()-1), 0).MovedLink(0).Internal())
+		o.req.Header.Set("X-Timestamp", swift.NewTimestamp(max(cur.Modified.Ticks(), o.mover.Now().Ticks()-1), 0).MovedLink(0).Internal())
 	}
 	at, errResp := o.ensureTimestamp()
 	if errResp != nil {

@@ -7,6 +7,7 @@ import (
 
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -33,7 +34,7 @@ func (f *filter) serveUnversioned(ctx context.Context, req *web.Request, version
 
 // assumeVersioned returns a request for which the container counts as versioned, whatever its settings say.
 func (f *filter) assumeVersioned(req *web.Request, version string, path swift.Path) *objectRequest {
-	hidden, _ := hiddenContainer(path.Container)
+	hidden, _ := versioned.Container(path.Container)
 	return &objectRequest{filter: f, req: req, version: version, path: path, hidden: hidden}
 }
 
@@ -41,13 +42,13 @@ func (f *filter) assumeVersioned(req *web.Request, version string, path swift.Pa
 // headers with public ones.
 func (o *objectRequest) addVersionHeaders(resp *web.Response) *web.Response {
 	h := resp.Header
-	h.Set(versionHeader, nullVersion)
+	h.Set(versioned.IDHeader, versioned.NullID)
 	if id, ok := o.versionAt(h.Get("Content-Location")); ok {
 		o.setVersionIDs(h, id)
 		p := swift.Path{Account: o.path.Account, Container: o.path.Container, Object: o.path.Object}
 		if o.s3() { // a symlink may have led to a version of another key
 			_, name, _ := strings.Cut(swift.Unquote(h.Get("Content-Location")), o.hidden+"/")
-			p.Object, _, _ = splitVersionName(name)
+			p.Object, _, _ = versioned.ParseName(name)
 		}
 		h.Set("Content-Location", swift.QuotePath("/"+o.version+p.String())+"?version-id="+id)
 	}
@@ -75,6 +76,9 @@ func (o *objectRequest) versionOfTarget(target string) (string, bool) {
 	if container == "" || container != o.hidden {
 		return "", false
 	}
-	_, id, ok := parseVersionName(name)
-	return id, ok
+	_, id, ok := versioned.ParseName(name)
+	if !ok {
+		return "", false
+	}
+	return id.Internal(), true
 }

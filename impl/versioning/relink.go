@@ -10,6 +10,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -48,15 +49,15 @@ func (o *objectRequest) versionRows(limit int) *rowIterator {
 
 func (o *objectRequest) versionListing() *web.Request {
 	req := o.mover.Request(o.req, http.MethodGet, "v1", swift.Path{Account: o.path.Account, Container: o.hidden})
-	req.SetQuery(url.Values{"prefix": {versionPrefix(o.path.Object)}})
+	req.SetQuery(url.Values{"prefix": {versioned.Prefix(o.path.Object)}})
 	return req
 }
 
 // newest returns the newest version or delete marker other than skip; nil if there is none.
-func (o *objectRequest) newest(ctx context.Context, cur currentState, skip swift.Timestamp) (*storedVersion, *web.Response) {
+func (o *objectRequest) newest(ctx context.Context, cur versioned.Current, skip swift.Timestamp) (*storedVersion, *web.Response) {
 	list := o.versionRows(firstPage)
 	for ; list.peek(ctx) != nil; list.pop() {
-		_, id, ok := splitVersionName(list.peek(ctx).key())
+		_, id, ok := versioned.ParseName(list.peek(ctx).key())
 		if !ok || id == skip {
 			continue
 		}
@@ -66,7 +67,7 @@ func (o *objectRequest) newest(ctx context.Context, cur currentState, skip swift
 		case head.Status == http.StatusNotFound: // the listing lags behind
 		case !head.OK():
 			return nil, web.NewResponse(http.StatusServiceUnavailable)
-		case head.Header.Get(tentativeHeader) != "" && id.After(cur.modified) && id.After(skip) && !cur.modified.IsZero():
+		case head.Header.Get(tentativeHeader) != "" && id.After(cur.Modified) && id.After(skip) && !cur.Modified.IsZero():
 			// Its condition has not been evaluated. If it holds, the write links the version itself.
 		default:
 			return &storedVersion{id, head.Header, head.ContentLength}, nil
@@ -79,14 +80,14 @@ func (o *objectRequest) newest(ctx context.Context, cur currentState, skip swift
 func (o *objectRequest) repairLink(ctx context.Context) *web.Response {
 	for range maxRepairs {
 		cur, errResp := o.loadCurrent(ctx)
-		if errResp != nil || cur.plain {
+		if errResp != nil || cur.Plain {
 			return errResp
 		}
 		want, errResp := o.newest(ctx, cur, swift.Timestamp{})
-		if errResp != nil || cur.matches(want) {
+		if errResp != nil || matches(cur, want) {
 			return errResp
 		}
-		if cur.mayPrecede(want) {
+		if mayPrecede(cur, want) {
 			if gone, errResp := o.isGone(ctx, cur); !gone {
 				return errResp
 			}
@@ -121,11 +122,11 @@ func (o *objectRequest) checkLink(ctx context.Context, id swift.Timestamp, lost 
 // older version, which has not seen this one.
 func (o *objectRequest) linkIfNewest(ctx context.Context, id swift.Timestamp) *web.Response {
 	cur, errResp := o.loadCurrent(ctx)
-	if errResp != nil || cur.plain {
+	if errResp != nil || cur.Plain {
 		return errResp
 	}
 	want, errResp := o.newest(ctx, cur, swift.Timestamp{})
-	isNewest, linkedByClient := want != nil && want.id == id, cur.linked && !cur.written.IsMovedLink()
+	isNewest, linkedByClient := want != nil && want.id == id, cur.Linked && !cur.Written.IsMovedLink()
 	if errResp != nil || !isNewest || linkedByClient {
 		return errResp
 	}
@@ -149,43 +150,43 @@ func (o *objectRequest) repairIfDeleted(ctx context.Context, id swift.Timestamp)
 
 // linkOutranked runs after the Swift API has removed a link. If a POST had changed that link, the tombstone
 // also outranks the link of a PUT that began before the POST and has finished meanwhile.
-func (o *objectRequest) linkOutranked(ctx context.Context, removed currentState) *web.Response {
-	since := removed.written
+func (o *objectRequest) linkOutranked(ctx context.Context, removed versioned.Current) *web.Response {
+	since := removed.Written
 	if since.IsMovedLink() { // a moved link may have taken over the time of a POST
-		since = removed.id
-	} else if removed.modified == since {
+		since = removed.ID
+	} else if removed.Modified == since {
 		return nil
 	}
-	want, errResp := o.newest(ctx, removed, removed.id)
-	if want == nil || !want.id.After(since) || want.id.After(removed.modified) {
+	want, errResp := o.newest(ctx, removed, removed.ID)
+	if want == nil || !want.id.After(since) || want.id.After(removed.Modified) {
 		return errResp
 	}
 	return o.linkIfNewest(ctx, want.id)
 }
 
 // matches reports whether readers get want, which may be a delete marker or nil.
-func (c *currentState) matches(want *storedVersion) bool {
+func matches(c versioned.Current, want *storedVersion) bool {
 	if want == nil || isMarker(want.header) {
-		return c.absent()
+		return c.Absent()
 	}
-	return c.linksTo(want.id)
+	return c.LinksTo(want.id)
 }
 
 // mayPrecede reports whether the version that c names, if it exists, ranks before the newest listed
 // one. It does if the listing does not have it yet, or if a client made it current after want was
 // written. A conditional PUT that began before want wins only against another conditional write,
 // which is then refused.
-func (c *currentState) mayPrecede(want *storedVersion) bool {
-	return want == nil || want.id.Before(c.id) ||
-		c.linked && !c.written.IsMovedLink() && !want.id.After(c.written) &&
-			(!c.conditional || want.header.Get(tentativeHeader) != "")
+func mayPrecede(c versioned.Current, want *storedVersion) bool {
+	return want == nil || want.id.Before(c.ID) ||
+		c.Linked && !c.Written.IsMovedLink() && !want.id.After(c.Written) &&
+			(!c.Conditional || want.header.Get(tentativeHeader) != "")
 }
 
 // relink replaces cur in one write so that it matches want. Losing to a newer write is not a
 // failure.
-func (o *objectRequest) relink(ctx context.Context, cur currentState, want *storedVersion) *web.Response {
+func (o *objectRequest) relink(ctx context.Context, cur versioned.Current, want *storedVersion) *web.Response {
 	switch {
-	case cur.matches(want):
+	case matches(cur, want):
 		return nil
 	case want == nil || isMarker(want.header):
 		return o.unlinkPreAuthorized(ctx, cur)
@@ -199,14 +200,14 @@ func (o *objectRequest) relink(ctx context.Context, cur currentState, want *stor
 }
 
 // moveLink writes a link to a version with a pre-authorized request.
-func (o *objectRequest) moveLink(ctx context.Context, cur currentState, to *storedVersion) *web.Response {
+func (o *objectRequest) moveLink(ctx context.Context, cur versioned.Current, to *storedVersion) *web.Response {
 	req := o.mover.Request(o.req, http.MethodPut, o.version, o.path)
 	swift.UseReserve(req.Header, swift.WholeReserve) // a full device must be able to delete the current version
 	if objectlock.BypassesGovernance(o.req.Header) {
 		objectlock.BypassGovernance(req.Header) // the link may replace a plain object
 	}
-	ticks := cur.modified.Ticks() + 1
-	if cur.modified.IsZero() { // the tombstone was reclaimed, but its row in the container may not be
+	ticks := cur.Modified.Ticks() + 1
+	if cur.Modified.IsZero() { // the tombstone was reclaimed, but its row in the container may not be
 		if ticks = o.mover.Now().Ticks(); o.mayBeSuspended { // a plain object that the link replaced would be lost
 			ticks = max(swift.TimestampOf(o.mover.Clock.Now().Add(-restoredLinkAge)).Ticks(), to.id.Ticks()+1)
 		}
@@ -219,22 +220,22 @@ func (o *objectRequest) moveLink(ctx context.Context, cur currentState, to *stor
 // deleteChangesCurrent reports whether deleting a version changes the current version, or did
 // so in an earlier attempt that failed. If so, it also returns the version that should become
 // current.
-func (o *objectRequest) deleteChangesCurrent(ctx context.Context, cur currentState, id swift.Timestamp) (next *storedVersion, changes bool, errResp *web.Response) {
-	if !cur.absent() && !cur.linksTo(id) {
+func (o *objectRequest) deleteChangesCurrent(ctx context.Context, cur versioned.Current, id swift.Timestamp) (next *storedVersion, changes bool, errResp *web.Response) {
+	if !cur.Absent() && !cur.LinksTo(id) {
 		return nil, false, nil
 	}
-	if next, errResp = o.newest(ctx, cur, id); errResp != nil || cur.linked {
+	if next, errResp = o.newest(ctx, cur, id); errResp != nil || cur.Linked {
 		return next, errResp == nil, errResp
 	}
 	// The marker whose DELETE has removed the link is current, even if a failed PUT has left a newer version.
 	// If the tombstone has replaced a moved link, it does not identify that marker, so the deletion of any version
 	// repairs the link. Lifecycle rules follow the listing, in which the marker is noncurrent.
-	unlinked := next != nil && !cur.modified.IsZero() && next.id.After(cur.modified)
-	removedLink := (cur.id == id || unlinked) && o.req.Header.Get(NoncurrentHeader) == ""
+	unlinked := next != nil && !cur.Modified.IsZero() && next.id.After(cur.Modified)
+	removedLink := (cur.ID == id || unlinked) && o.req.Header.Get(NoncurrentHeader) == ""
 	if next == nil || next.id.After(id) && !removedLink {
 		return nil, false, nil
 	}
-	if cur.id.After(id) { // a newer delete marker may be current
+	if cur.ID.After(id) { // a newer delete marker may be current
 		if gone, errResp := o.isGone(ctx, cur); !gone {
 			return nil, false, errResp
 		}
@@ -246,7 +247,7 @@ func (o *objectRequest) deleteChangesCurrent(ctx context.Context, cur currentSta
 	if !head.OK() && head.Status != http.StatusNotFound {
 		return nil, false, web.NewResponse(http.StatusServiceUnavailable)
 	}
-	return next, !o.parseCurrent(head).modified.IsZero(), nil
+	return next, !o.parseCurrent(head).Modified.IsZero(), nil
 }
 
 // deleteAndRelink deletes a version or delete marker as S3 does: the next one becomes current.
@@ -262,7 +263,7 @@ func (o *objectRequest) deleteAndRelink(ctx context.Context, id swift.Timestamp)
 	}
 	resp := o.next.Serve(ctx, del)
 	if !moved && (resp.OK() || resp.Status == http.StatusNotFound && o.conditional()) { // it may have become current
-		var cur currentState
+		var cur versioned.Current
 		if cur, errResp = o.loadCurrent(ctx); errResp == nil {
 			_, moved, errResp = o.deleteChangesCurrent(ctx, cur, id)
 		}

@@ -16,7 +16,7 @@ import (
 
 // Sysmeta, such as an S3 ACL, changes only when an object is written. A rewrite stores a version again,
 // with other sysmeta but the same id, data and ETag. The s3api filter asks for it with web.MethodRewrite. The
-// request's X-Object-Sysmeta headers are the change, and its version-id is a StoredHeader, or absent for a plain object.
+// request's X-Object-Sysmeta headers are the change, and its version-id is a versioned.StoredIDHeader, or absent for a plain object.
 
 // RewriteHeader is the data timestamp that the version must still have.
 const RewriteHeader = "X-Backend-Rewrite-Of"

@@ -6,6 +6,7 @@ import (
 
 	"apus/impl/db/misplaced"
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 )
 
 // A rewrite wins over all earlier ones, whichever of them it has read, and loses to any later upload.
@@ -47,8 +48,8 @@ func TestCopyTimestamp(t *testing.T) {
 	now, o := uploaded.Add(365*24*time.Hour), &objectRequest{}
 	opened := swift.TimestampOf(now)
 	for _, data := range []swift.Timestamp{swift.TimestampOf(uploaded), RewriteTimestamp(swift.TimestampOf(uploaded), now.Add(-time.Minute))} {
-		first := o.copyTimestamp(currentState{written: data, modified: data}, opened)
-		second := o.copyTimestamp(currentState{written: data, modified: swift.TimestampOf(now.Add(-time.Second))}, opened)
+		first := o.copyTimestamp(versioned.Current{Written: data, Modified: data}, opened)
+		second := o.copyTimestamp(versioned.Current{Written: data, Modified: swift.TimestampOf(now.Add(-time.Second))}, opened)
 		if first != data || !second.After(first) || !RewriteTimestamp(first, now.Add(time.Millisecond)).After(second) {
 			t.Errorf("the copies of %v have %v and %v", data, first, second)
 		}
@@ -62,7 +63,7 @@ func TestSecondCopyWithLaterMetadataWins(t *testing.T) {
 	rewrite := RewriteTimestamp(upload, now)
 	for data, chosen := range map[swift.Timestamp]swift.Timestamp{upload: swift.NewTimestamp(upload.Ticks()+1, 0), rewrite: rewrite.WithOffset(rewrite.Offset() + swift.OffsetStep)} {
 		stamp := func(modified swift.Timestamp) swift.Timestamp {
-			return secondCopyTimestamp(chosen, o.copyTimestamp(currentState{written: data, modified: modified}, opened), data)
+			return secondCopyTimestamp(chosen, o.copyTimestamp(versioned.Current{Written: data, Modified: modified}, opened), data)
 		}
 		before, after := stamp(data), stamp(swift.NewTimestamp(data.Ticks()+2, 0))
 		if before != chosen || !after.After(before) || !RewriteTimestamp(data, now.Add(2*time.Minute)).After(after) {

@@ -11,6 +11,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -46,12 +47,12 @@ func (f *filter) listForS3(ctx context.Context, req *web.Request, path swift.Pat
 	if strings.ContainsAny(delimiter, "0123456789.") { // it would match inside timestamps, so skipGroup groups the keys instead
 		delimiter = ""
 	}
-	l.versions = l.list(hidden, reserved+l.prefix, delimiter, l.limit)
+	l.versions = l.list(hidden, swift.Reserved+l.prefix, delimiter, l.limit)
 	// A request for a missing container goes to every node, and most buckets have no versions.
 	l.versions.done = hidden == "" ||
 		!info.RequiresMajority(req) && info.Container(ctx, f.next, req, path.Account, hidden).Status == http.StatusNotFound
 	if l.marker != "" {
-		l.versions.marker = versionPrefix(l.marker) + ":" // after all timestamps
+		l.versions.marker = versioned.Prefix(l.marker) + ":" // after all timestamps
 	}
 	if id := q.Get("version_marker"); id != "" && strings.HasPrefix(l.marker, l.prefix) && l.group(l.marker) == "" && l.marker != "" {
 		if errResp := l.resume(ctx, id); errResp != nil {
@@ -79,7 +80,7 @@ func (l *s3Listing) list(container, prefix, delimiter string, limit int) *rowIte
 func (l *s3Listing) resume(ctx context.Context, after string) *web.Response {
 	l.path.Object = l.marker
 	keyRows := l.list(l.path.Container, l.marker, "", 1)
-	var cur currentState
+	var cur versioned.Current
 	if row := keyRows.peek(ctx); row.key() == l.marker {
 		cur = currentOfRow(row, l.hidden)
 		l.names.page = slices.Insert(l.names.page, 0, row)
@@ -88,29 +89,29 @@ func (l *s3Listing) resume(ctx context.Context, after string) *web.Response {
 	switch {
 	case keyRows.errResp != nil:
 		return keyRows.errResp
-	case after != nullVersion && err != nil:
+	case after != versioned.NullID && err != nil:
 		return web.HTML(http.StatusBadRequest, "invalid version_marker param")
-	case after == nullVersion && !cur.plain && !l.versions.done:
+	case after == versioned.NullID && !cur.Plain && !l.versions.done:
 		var errResp *web.Response
 		if id, errResp = l.archivedNull(ctx, cur); errResp != nil {
 			return errResp
 		}
 	}
-	if l.resumed = versionPrefix(l.marker); !id.IsZero() {
-		l.resumed = versionName(l.marker, id)
+	if l.resumed = versioned.Prefix(l.marker); !id.IsZero() {
+		l.resumed = versioned.Name(l.marker, id)
 	}
-	l.versions.marker, l.afterPlain = l.resumed, after == nullVersion && cur.plain
+	l.versions.marker, l.afterPlain = l.resumed, after == versioned.NullID && cur.Plain
 	return nil
 }
 
 // resumeAfterCopy positions the listing after the archived null version, if the key has turned out to have no plain object
 // any more. The page would otherwise list its own marker again, for as long as the row is out of date.
-func (l *s3Listing) resumeAfterCopy(ctx context.Context, cur currentState) *web.Response {
+func (l *s3Listing) resumeAfterCopy(ctx context.Context, cur versioned.Current) *web.Response {
 	id, errResp := l.archivedNull(ctx, cur)
 	if errResp != nil || id.IsZero() {
 		return errResp
 	}
-	l.resumed = versionName(l.path.Object, id)
+	l.resumed = versioned.Name(l.path.Object, id)
 	for len(l.versions.page) > 0 && l.versions.page[0].key() <= l.resumed {
 		l.versions.pop()
 	}
@@ -119,7 +120,7 @@ func (l *s3Listing) resumeAfterCopy(ctx context.Context, cur currentState) *web.
 }
 
 // archivedNull returns the ID of the null version of a key that has no plain object, or zero if there is none.
-func (l *s3Listing) archivedNull(ctx context.Context, cur currentState) (swift.Timestamp, *web.Response) {
+func (l *s3Listing) archivedNull(ctx context.Context, cur versioned.Current) (swift.Timestamp, *web.Response) {
 	stored, errResp := l.listNulls(ctx)
 	if errResp != nil {
 		return swift.Timestamp{}, errResp
@@ -143,9 +144,9 @@ func (l *s3Listing) nextKey(ctx context.Context, list *rowIterator) string {
 		row := list.peek(ctx)
 		key, ok := row.key(), true
 		if list == l.versions && row["subdir"] != nil {
-			key = strings.TrimPrefix(key, reserved)
+			key = strings.TrimPrefix(key, swift.Reserved)
 		} else if list == l.versions {
-			key, _, ok = splitVersionName(key)
+			key, _, ok = versioned.ParseName(key)
 		}
 		if ok && key != "" {
 			return cmp.Or(l.group(key), key)
@@ -170,7 +171,7 @@ func (l *s3Listing) step(ctx context.Context) (more bool, errResp *web.Response)
 		l.out, l.marker = append(l.out, entry{"subdir": key}), key
 	}
 	l.skipGroup(ctx, l.names, key, key)
-	l.skipGroup(ctx, l.versions, key, reserved+key)
+	l.skipGroup(ctx, l.versions, key, swift.Reserved+key)
 	return true, nil
 }
 
@@ -216,7 +217,7 @@ type keyListing struct {
 // listKey lists the versions and delete markers of a key until the page is full.
 func (l *s3Listing) listKey(ctx context.Context, key string) *web.Response {
 	l.path.Object = key
-	k := &keyListing{resumed: l.resumed != "" && strings.HasPrefix(l.resumed, versionPrefix(key))}
+	k := &keyListing{resumed: l.resumed != "" && strings.HasPrefix(l.resumed, versioned.Prefix(key))}
 	var row entry
 	if l.nextKey(ctx, l.names) == key {
 		row = l.names.peek(ctx)
@@ -230,7 +231,7 @@ func (l *s3Listing) listKey(ctx context.Context, key string) *web.Response {
 		}
 		k.keyView = *view
 	}
-	if k.resumed && l.afterPlain && !k.shown.plain {
+	if k.resumed && l.afterPlain && !k.shown.Plain {
 		if errResp := l.resumeAfterCopy(ctx, k.shown); errResp != nil {
 			return errResp
 		}
@@ -239,11 +240,11 @@ func (l *s3Listing) listKey(ctx context.Context, key string) *web.Response {
 		l.names.pop()
 	}
 	switch {
-	case k.shown.plain && !k.resumed:
-		row["version_id"], row["is_latest"] = nullVersion, true
+	case k.shown.Plain && !k.resumed:
+		row["version_id"], row["is_latest"] = versioned.NullID, true
 		l.out = append(l.out, row)
-	case listed.linked && k.shown.linksTo(listed.id):
-		if !k.resumed || versionName(key, listed.id) > l.resumed {
+	case listed.Linked && k.shown.LinksTo(listed.ID):
+		if !k.resumed || versioned.Name(key, listed.ID) > l.resumed {
 			k.link = row
 		}
 	}
@@ -263,25 +264,25 @@ func (l *s3Listing) isLatest(ctx context.Context, k *keyListing, row entry, id s
 	switch marker := isMarkerType(row.text("content_type")); {
 	case k.latest(id, marker):
 		return true, nil
-	case !k.shown.absent(), !marker:
+	case !k.shown.Absent(), !marker:
 		return false, nil
 	case k.older || !k.resumed:
 		return !k.older, nil
 	}
-	top := l.list(l.hidden, versionPrefix(l.path.Object), "", 1)
+	top := l.list(l.hidden, versioned.Prefix(l.path.Object), "", 1)
 	first := top.peek(ctx)
 	return first.key() == row.key(), top.errResp
 }
 
 // listVersion lists a row of the versions container.
 func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry) *web.Response {
-	_, id, _ := splitVersionName(row.key())
+	_, id, _ := versioned.ParseName(row.key())
 	switch {
 	case k.deleted(id):
 		return nil
-	case k.shown.linksTo(id):
+	case k.shown.LinksTo(id):
 		k.link = nil
-	case k.shown.id.After(id):
+	case k.shown.ID.After(id):
 		l.listLink(k)
 	}
 	latest, errResp := l.isLatest(ctx, k, row, id)
@@ -289,7 +290,7 @@ func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry) *
 		return errResp
 	}
 	null := row.takeNull(id.Internal())
-	if null && k.null.IsZero() && !k.shown.plain {
+	if null && k.null.IsZero() && !k.shown.Plain {
 		// The key's null version may be a row that this page has not seen.
 		if k.null = id; k.resumed || k.link != nil || l.mayHaveOlderNull() {
 			if k.null, errResp = l.archivedNull(ctx, k.shown); errResp != nil {
@@ -306,7 +307,7 @@ func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry) *
 	l.add(row, id, latest)
 	k.older = k.older || !k.pending(id)
 	if null {
-		row["version_id"] = nullVersion
+		row["version_id"] = versioned.NullID
 	}
 	return nil
 }
@@ -335,12 +336,12 @@ func (l *s3Listing) outlivesReplacement(ctx context.Context, id swift.Timestamp)
 // mayHaveOlderNull reports whether the key's remaining rows may include a null version. It reads only
 // buffered rows, so that most keys need no further request.
 func (l *s3Listing) mayHaveOlderNull() bool {
-	prefix := versionPrefix(l.path.Object)
+	prefix := versioned.Prefix(l.path.Object)
 	for _, row := range l.versions.page {
 		if !strings.HasPrefix(row.key(), prefix) {
 			return false
 		}
-		if strings.Contains(row.text("content_type"), nullParameter) || strings.Contains(row.text("hash"), nullParameter) {
+		if strings.Contains(row.text("content_type"), versioned.NullParameter) || strings.Contains(row.text("hash"), versioned.NullParameter) {
 			return true
 		}
 	}
@@ -351,7 +352,7 @@ func (l *s3Listing) mayHaveOlderNull() bool {
 func (l *s3Listing) listLink(k *keyListing) {
 	if k.link != nil {
 		showLink(k.link, l.hidden)
-		l.add(k.link, k.shown.id, true)
+		l.add(k.link, k.shown.ID, true)
 		k.link = nil
 	}
 }

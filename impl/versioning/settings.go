@@ -9,6 +9,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -38,7 +39,7 @@ func (f *filter) settings(ctx context.Context, req *web.Request, path swift.Path
 // neverVersioned reports whether the versions container, which is created before versioning is enabled,
 // is known not to exist: by at least half of its own primaries or, failing that, a majority of the account's.
 func (f *filter) neverVersioned(ctx context.Context, req *web.Request, path swift.Path) bool {
-	hidden, ok := hiddenContainer(path.Container)
+	hidden, ok := versioned.Container(path.Container)
 	if !ok {
 		return true
 	}
@@ -58,7 +59,7 @@ func (f *filter) neverVersioned(ctx context.Context, req *web.Request, path swif
 // account lists no versions container. It sends nothing to container servers: if every PUT tried those that
 // are down, it would wait for them.
 func (f *filter) createsPlainObject(ctx context.Context, req *web.Request, path swift.Path) bool {
-	hidden, ok := hiddenContainer(path.Container)
+	hidden, ok := versioned.Container(path.Container)
 	return ok && req.Method == http.MethodPut && f.isNew(ctx, req, path) && f.accountLacks(ctx, req, path.Account, hidden)
 }
 

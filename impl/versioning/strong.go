@@ -19,6 +19,7 @@ import (
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archive"
 	"apus/impl/versioning/decision"
 	"apus/impl/versioning/record"
@@ -54,7 +55,7 @@ type strongRequest struct {
 func (o *objectRequest) strong(ctx context.Context, bucket *info.ContainerInfo) (*strongRequest, *web.Response) {
 	if o.hidden == "" || !info.Strong(o.req, bucket) {
 		return nil, nil
-	} else if utf8.RuneCountInString(versionName(o.path.Object, swift.Timestamp{})) > o.limits.MaxObjectNameLength {
+	} else if utf8.RuneCountInString(versioned.Name(o.path.Object, swift.Timestamp{})) > o.limits.MaxObjectNameLength {
 		return nil, nil // the key can have no versions, and a plain object needs no record
 	}
 	switch versions := info.Container(ctx, o.next, o.req, o.path.Account, o.hidden); {
@@ -84,7 +85,7 @@ func (s *strongRequest) serve(ctx context.Context, id string, at swift.Timestamp
 	switch method := s.req.Method; {
 	case errResp != nil:
 		return errResp
-	case id != "" && id != nullVersion && at.IsZero() && method != http.MethodGet && method != http.MethodHead:
+	case id != "" && id != versioned.NullID && at.IsZero() && method != http.MethodGet && method != http.MethodHead:
 		// No version has the ID 0, and an operation would take it for the current object.
 		return versionNotFound()
 	case rewrites(s.req):
@@ -95,7 +96,7 @@ func (s *strongRequest) serve(ctx context.Context, id string, at swift.Timestamp
 		return s.restore(ctx, op)
 	case method == http.MethodPost:
 		return s.post(ctx, op)
-	case method == http.MethodDelete && (id == "" || id == nullVersion && !s.s3()):
+	case method == http.MethodDelete && (id == "" || id == versioned.NullID && !s.s3()):
 		return s.delete(ctx, op)
 	case method == http.MethodDelete:
 		return s.remove(ctx, op, id)
@@ -107,7 +108,7 @@ func (s *strongRequest) serve(ctx context.Context, id string, at swift.Timestamp
 func (s *strongRequest) operation(id string, at swift.Timestamp) (op decision.Op, errResp *web.Response) {
 	h := s.req.Header
 	op = decision.Op{
-		S3: s.s3(), Version: at, Null: id == nullVersion, Bypass: objectlock.BypassesGovernance(h),
+		S3: s.s3(), Version: at, Null: id == versioned.NullID, Bypass: objectlock.BypassesGovernance(h),
 		Ordered: h[quorum.OrderedHeader] != nil, FirstAttempt: config.Truth(h.Get(FirstAttemptHeader)),
 		If: decision.Condition{
 			Match: strings.Join(h[swift.BackendIfMatch], ","), NoneMatch: strings.Join(h[swift.BackendIfNoneMatch], ","),
@@ -303,9 +304,9 @@ func (s *strongRequest) delete(ctx context.Context, op decision.Op) *web.Respons
 	}
 	resp := s.deleted(out)
 	if out.Null {
-		resp.Header.Set(versionHeader, nullVersion)
+		resp.Header.Set(versioned.IDHeader, versioned.NullID)
 	} else if out.Marker {
-		resp.Header.Set(versionHeader, out.ID.Internal())
+		resp.Header.Set(versioned.IDHeader, out.ID.Internal())
 	}
 	return resp
 }
@@ -330,8 +331,8 @@ func (s *strongRequest) remove(ctx context.Context, op decision.Op, id string) *
 	if resp == nil {
 		resp = s.deleted(out)
 	}
-	if resp.Header.Set(versionHeader, id); !s.s3() && out.Current.IsZero() {
-		resp.Header.Set(currentHeader, nullVersion)
+	if resp.Header.Set(versioned.IDHeader, id); !s.s3() && out.Current.IsZero() {
+		resp.Header.Set(currentHeader, versioned.NullID)
 	} else if !s.s3() {
 		resp.Header.Set(currentHeader, out.Current.Internal())
 	}
@@ -358,7 +359,7 @@ func (s *strongRequest) restore(ctx context.Context, op decision.Op) (resp *web.
 		return resp
 	}
 	resp.Header.Set("Etag", s.state.Version(op.Version).Link.Get(linkmeta.StoredEtag))
-	resp.Header.Set(versionHeader, op.Version.Internal())
+	resp.Header.Set(versioned.IDHeader, op.Version.Internal())
 	return resp
 }
 

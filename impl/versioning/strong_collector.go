@@ -13,6 +13,7 @@ import (
 	"apus/impl/policy"
 	"apus/impl/queue/rows"
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/decision"
 	"apus/impl/versioning/record"
 	"apus/impl/web"
@@ -52,7 +53,7 @@ func (c *Collector) Once(ctx context.Context) error {
 
 // ownRequest returns the origin of the sub-requests that a daemon makes for one key or bucket.
 func (f *filter) ownRequest(p swift.Path) *objectRequest {
-	hidden, _ := hiddenContainer(p.Container)
+	hidden, _ := versioned.Container(p.Container)
 	return &objectRequest{filter: f, req: web.NewRequest(http.MethodPost, "/v1"+p.String()), version: "v1", path: p, hidden: hidden}
 }
 

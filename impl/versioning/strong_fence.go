@@ -12,6 +12,7 @@ import (
 	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/decision"
 	"apus/impl/web"
 )
@@ -72,10 +73,10 @@ func (f fence) Serve(ctx context.Context, req *web.Request) *web.Response {
 	case path.IsObject():
 		if errResp := f.guardImport(ctx, req, path); errResp != nil {
 			return errResp
-		} else if !strings.Contains(path.Container, reserved) {
+		} else if !strings.Contains(path.Container, swift.Reserved) {
 			return f.guardObject(ctx, req, path.Parent())
 		}
-	case strings.Contains(path.Container, reserved):
+	case strings.Contains(path.Container, swift.Reserved):
 	case req.Method == http.MethodDelete:
 		return f.deleteBucket(ctx, req, path)
 	case req.Method == http.MethodPut, req.Method == http.MethodPost:
@@ -104,7 +105,7 @@ func (f fence) hideRemnant(ctx context.Context, req *web.Request, bucket swift.P
 func (f fence) guardSettings(ctx context.Context, req *web.Request, bucket swift.Path) *web.Response {
 	w, now := f.bucketWriter(req, bucket), info.Latest(ctx, f.next, req, bucket)
 	state := stateOfBucket(now)
-	adoptsVersions := !now.DeleteTimestamp.IsZero() && (state == bucketMissing || req.Header[enabledHeader] != nil)
+	adoptsVersions := !now.DeleteTimestamp.IsZero() && (state == bucketMissing || req.Header[versioned.EnabledHeader] != nil)
 	if state == bucketUnknown && changesSettings(req) { // any other PUT outranks an earlier deletion, and may have to create the account
 		return web.NewResponse(http.StatusServiceUnavailable)
 	} else if errResp := guardImportedSettings(ctx, req, bucket, now); errResp != nil {
@@ -221,7 +222,7 @@ func (f fence) whileExists(ctx context.Context, w *bucketWriter, begun *info.Con
 		resp.Discard()
 		return w.refusal(ctx, body.Err)
 	}
-	if leavesMarker := req.Method == http.MethodDelete && resp.Header[versionHeader] != nil; resp.Status/100 == 4 && !leavesMarker {
+	if leavesMarker := req.Method == http.MethodDelete && resp.Header[versioned.IDHeader] != nil; resp.Status/100 == 4 && !leavesMarker {
 		return resp
 	}
 	ctx = context.WithoutCancel(ctx)

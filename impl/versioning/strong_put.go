@@ -16,6 +16,7 @@ import (
 	"apus/impl/perturb"
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/decision"
 	"apus/impl/versioning/record"
 	"apus/impl/web"
@@ -56,7 +57,7 @@ func (s *strongRequest) put(ctx context.Context, op decision.Op) (resp *web.Resp
 	}
 	resp = s.created(out)
 	if resp.Header.Set("Etag", etag); !out.Null && !out.ID.IsZero() {
-		resp.Header.Set(versionHeader, out.ID.Internal())
+		resp.Header.Set(versioned.IDHeader, out.ID.Internal())
 	}
 	return resp
 }

@@ -13,18 +13,15 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/queue/rows"
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/decision"
 	"apus/impl/versioning/record"
 	"apus/impl/web"
 )
 
-// Unversioned writes have no record, so enabling versioning must exclude them by other means. It first sets pendingSysmeta, which
+// Unversioned writes have no record, so enabling versioning must exclude them by other means. It first sets versioned.PendingSysmeta, which
 // takes until every proxy's lease on the old settings has expired. While that is set, a write trusts no lease. So once any
 // proxy has seen versioning enabled, no write can find the bucket unversioned.
-const (
-	pendingSysmeta = "X-Container-Sysmeta-Versions-Pending"
-	pendingKey     = "versions-pending"
-)
 
 // announceVersioning is the first step of enabling versioning in a strong policy. The client's request, the second, clears the mark.
 func (f *filter) announceVersioning(ctx context.Context, req *web.Request, bucket *info.ContainerInfo, path swift.Path) *web.Response {
@@ -32,8 +29,8 @@ func (f *filter) announceVersioning(ctx context.Context, req *web.Request, bucke
 		return nil
 	}
 	post := f.mover.Request(req, http.MethodPost, "v1", path)
-	post.Header.Set(pendingSysmeta, "true")
-	req.Header.Set(pendingSysmeta, "")
+	post.Header.Set(versioned.PendingSysmeta, "true")
+	req.Header.Set(versioned.PendingSysmeta, "")
 	resp := f.next.Serve(ctx, post)
 	if resp.Discard(); resp.OK() || resp.Status == http.StatusNotFound { // the client's request deals with a missing container
 		return nil
@@ -60,7 +57,7 @@ func (w *bucketWriter) confirmVersionsContainer(ctx context.Context) error {
 func (f *filter) whileUnversioned(ctx context.Context, client *web.Request, bucket swift.Path, serve func() *web.Response) *web.Response {
 	stillUnversioned := func() error {
 		now := info.Latest(ctx, f.next, client, bucket)
-		if now.Sysmeta[pendingKey] != "" {
+		if now.Sysmeta[versioned.PendingKey] != "" {
 			now = info.RefreshContainer(ctx, f.next, client, bucket.Account, bucket.Container)
 		}
 		if now.VersionsContainer() != "" || now.Status >= http.StatusInternalServerError {
@@ -175,7 +172,7 @@ type bucketWriter struct {
 }
 
 func (f *filter) bucketWriter(req *web.Request, bucket swift.Path) *bucketWriter {
-	hidden, _ := hiddenContainer(bucket.Container)
+	hidden, _ := versioned.Container(bucket.Container)
 	return &bucketWriter{objectRequest: &objectRequest{filter: f, req: req, path: bucket, hidden: hidden}}
 }
 

@@ -17,6 +17,7 @@ import (
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/decision"
 	"apus/impl/web"
 )
@@ -82,7 +83,7 @@ func (k *keyState) Newest(except swift.Timestamp) decision.Object {
 	list := k.newRowIterator(k.versionListing(), "", 2)
 	for ; k.err == nil && list.peek(k.ctx) != nil; list.pop() {
 		// The row of a version remains for a while if it was deleted without a record.
-		if _, id, ok := splitVersionName(list.peek(k.ctx).key()); ok && id != except && k.Version(id).Exists {
+		if _, id, ok := versioned.ParseName(list.peek(k.ctx).key()); ok && id != except && k.Version(id).Exists {
 			return k.Version(id)
 		}
 	}
@@ -97,7 +98,7 @@ func (k *keyState) Nulls() []swift.Timestamp {
 	ids, errResp := k.listNulls(k.ctx)
 	k.failListing(errResp)
 	cur := k.Current()
-	visible, errResp := k.chooseNull(k.ctx, currentState{linked: cur.Linked, id: cur.ID}, ids)
+	visible, errResp := k.chooseNull(k.ctx, versioned.Current{Linked: cur.Linked, ID: cur.ID}, ids)
 	k.failListing(errResp)
 	if k.nulls = []swift.Timestamp{}; !visible.IsZero() {
 		k.nulls = slices.Insert(slices.DeleteFunc(ids, func(id swift.Timestamp) bool { return id == visible }), 0, visible)
@@ -107,7 +108,7 @@ func (k *keyState) Nulls() []swift.Timestamp {
 
 // isListed reports whether a version has a row.
 func (k *keyState) isListed(id swift.Timestamp) bool {
-	req, name := k.versionListing(), versionName(k.path.Object, id)
+	req, name := k.versionListing(), versioned.Name(k.path.Object, id)
 	req.SetQuery(map[string][]string{"prefix": {name}})
 	info.RequireMajority(req) // the policy may no longer be strong
 	list := k.newRowIterator(req, "", 1)
@@ -168,7 +169,7 @@ func (s *strongRequest) isEverywhere(ctx context.Context, target swift.Timestamp
 // describe interprets the response to a storedRead.
 func (s *strongRequest) describe(target swift.Timestamp, resp *web.Response) decision.Object {
 	h, state := resp.Header, s.parseCurrent(resp)
-	o := decision.Object{Exists: resp.OK(), ID: cmp.Or(target, state.id), Written: state.written, Modified: state.modified}
+	o := decision.Object{Exists: resp.OK(), ID: cmp.Or(target, state.ID), Written: state.Written, Modified: state.Modified}
 	if deleteAt, ok := expiry.ParseSeconds(h.Get("X-Delete-At")); ok && o.Exists && deleteAt <= s.mover.Clock.Now().Unix() {
 		o.Exists, o.Modified = false, swift.NewTimestamp(max(o.Modified.Ticks(), deleteAt*swift.TicksPerSecond), 0) // the date of the expirer's tombstone
 	}
@@ -176,7 +177,7 @@ func (s *strongRequest) describe(target swift.Timestamp, resp *web.Response) dec
 	if o.Floor = slices.MaxFunc([]swift.Timestamp{o.Modified, newest}, swift.Timestamp.Compare); !o.Exists {
 		return o
 	}
-	o.Linked, o.Marker, o.Null = target.IsZero() && state.linked, isMarker(h), isNull(h, o.ID.Internal())
+	o.Linked, o.Marker, o.Null = target.IsZero() && state.Linked, isMarker(h), isNull(h, o.ID.Internal())
 	o.Unreadable, o.TooLarge = atrest.Encrypted(h), resp.ContentLength > s.limits.MaxFileSize
 	o.Metadata, o.Link = metaupdate.Metadata(h), linkHeader(&storedVersion{o.ID, h, resp.ContentLength})
 	for _, name := range symlinkHeaders {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -21,16 +22,16 @@ const (
 )
 
 // overtaking returns the rival that the state shows for the PUT of a plain object with a timestamp.
-func (c currentState) overtaking(at swift.Timestamp) rival {
-	backdated := c.modified.DeletedAt() != c.modified
+func overtaking(c versioned.Current, at swift.Timestamp) rival {
+	backdated := c.Modified.DeletedAt() != c.Modified
 	switch {
-	case c.linked && c.id.After(at):
+	case c.Linked && c.ID.After(at):
 		return laterVersion
-	case c.linked && c.id.Before(at) && c.written.IsMovedLink() && c.written.After(at):
+	case c.Linked && c.ID.Before(at) && c.Written.IsMovedLink() && c.Written.After(at):
 		return movedLink
-	case c.absent() && backdated && c.modified.After(at):
+	case c.Absent() && backdated && c.Modified.After(at):
 		return olderDeletion
-	case c.plain && c.written.Ticks() == at.Ticks() && c.modified.Ticks() > at.Ticks():
+	case c.Plain && c.Written.Ticks() == at.Ticks() && c.Modified.Ticks() > at.Ticks():
 		return laterPost
 	}
 	return noRival
@@ -65,7 +66,7 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 	ctx = context.WithoutCancel(ctx)
 	cur, errResp := o.loadCurrent(ctx)
 	if errResp == nil {
-		errResp = cur.overtaking(at).refusal(repeatable)
+		errResp = overtaking(cur, at).refusal(repeatable)
 	}
 	if errResp != nil {
 		resp.Discard()
@@ -76,10 +77,10 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 
 // dropNullsBefore removes the null versions that the write with the given response has replaced.
 // If it cannot, the client gets an error, and its retry removes them. replaced is the state before the write.
-func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp, replaced currentState, resp *web.Response) *web.Response {
+func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp, replaced versioned.Current, resp *web.Response) *web.Response {
 	stored, errResp := o.listNulls(ctx)
-	if errResp == nil && replaced.plain && replaced.id.Before(id) {
-		stored, errResp = o.addCopy(ctx, stored, replaced.id)
+	if errResp == nil && replaced.Plain && replaced.ID.Before(id) {
+		stored, errResp = o.addCopy(ctx, stored, replaced.ID)
 	}
 	if errResp == nil {
 		errResp = o.deleteUnlessRestored(ctx, slices.DeleteFunc(stored, func(t swift.Timestamp) bool { return !t.Before(id) }), resp.Header)
@@ -100,7 +101,7 @@ func (o *objectRequest) deleteUnlessRestored(ctx context.Context, ids []swift.Ti
 	}
 	checkNotRestored := func() *web.Response {
 		cur, errResp := o.loadCurrent(ctx)
-		if errResp == nil && slices.ContainsFunc(ids, cur.linksTo) {
+		if errResp == nil && slices.ContainsFunc(ids, cur.LinksTo) {
 			return superseded()
 		}
 		return errResp

@@ -12,6 +12,7 @@ import (
 	"apus/impl/s3/replication"
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -26,11 +27,11 @@ func (o *objectRequest) parseVersionID(ctx context.Context, id string) (swift.Ti
 		return at, web.HTML(http.StatusBadRequest, "POST to a specific version is not allowed")
 	case o.hidden == "" && rewrites(o.req): // the caller has read the version with later settings
 		return at, web.NewResponse(http.StatusServiceUnavailable)
-	case o.hidden == "" && id != nullVersion && o.req.Method == http.MethodDelete && o.s3():
+	case o.hidden == "" && id != versioned.NullID && o.req.Method == http.MethodDelete && o.s3():
 		return at, o.deleteInUnversioned(ctx, id)
-	case o.hidden == "" && id != nullVersion:
+	case o.hidden == "" && id != versioned.NullID:
 		return at, web.HTML(http.StatusBadRequest, "version-aware operations require that the container is versioned")
-	case err != nil && (id != nullVersion || o.req.Method == http.MethodPut):
+	case err != nil && (id != versioned.NullID || o.req.Method == http.MethodPut):
 		return at, web.HTML(http.StatusBadRequest, "Invalid version parameter")
 	}
 	return at, nil
@@ -41,7 +42,7 @@ func (o *objectRequest) serveVersionID(ctx context.Context, id string, at swift.
 	switch {
 	case o.req.Method == http.MethodDelete && o.s3() && o.hidden != "":
 		return o.deleteForS3(ctx, at, id)
-	case o.req.Method == http.MethodDelete && id == nullVersion:
+	case o.req.Method == http.MethodDelete && id == versioned.NullID:
 		return o.next.Serve(ctx, o.req)
 	case o.req.Method == http.MethodDelete:
 		return o.deleteVersion(ctx, at, id)
@@ -54,9 +55,9 @@ func (o *objectRequest) serveVersionID(ctx context.Context, id string, at swift.
 // readVersionID serves GET and HEAD with a version-id.
 func (o *objectRequest) readVersionID(ctx context.Context, id string, at swift.Timestamp) *web.Response {
 	switch {
-	case id == nullVersion && o.s3() && o.hidden != "":
+	case id == versioned.NullID && o.s3() && o.hidden != "":
 		return o.readArchivedNull(ctx)
-	case id == nullVersion:
+	case id == versioned.NullID:
 		return o.readNull(ctx)
 	}
 	return o.readVersion(ctx, at, id)
@@ -80,8 +81,8 @@ func (o *objectRequest) readVersion(ctx context.Context, at swift.Timestamp, id 
 		o.setVersionIDs(resp.Header, id)
 		notFound := web.NewResponse(http.StatusNotFound)
 		notFound.Header.Set("Content-Type", archive.DeleteMarker)
-		notFound.Header.Set(versionHeader, resp.Header.Get(versionHeader))
-		notFound.Header.Set(StoredHeader, id)
+		notFound.Header.Set(versioned.IDHeader, resp.Header.Get(versioned.IDHeader))
+		notFound.Header.Set(versioned.StoredIDHeader, id)
 		if v, ok := resp.Header[replication.MarkSysmeta]; ok {
 			notFound.Header[replication.MarkSysmeta] = v
 		}
@@ -112,19 +113,19 @@ func (o *objectRequest) readNull(ctx context.Context) *web.Response {
 		return web.NewResponse(http.StatusNotFound)
 	}
 	if resp.OK() {
-		resp.Header.Set(versionHeader, nullVersion)
+		resp.Header.Set(versioned.IDHeader, versioned.NullID)
 	}
 	return resp
 }
 
 // deleteForS3 deletes the version or delete marker that an S3 client names.
 func (o *objectRequest) deleteForS3(ctx context.Context, at swift.Timestamp, id string) (resp *web.Response) {
-	if id == nullVersion {
+	if id == versioned.NullID {
 		resp = o.deleteNull(ctx)
 	} else {
 		resp = o.deleteAndRelink(ctx, at)
 	}
-	resp.Header.Set(versionHeader, id)
+	resp.Header.Set(versioned.IDHeader, id)
 	return resp
 }
 
@@ -133,7 +134,7 @@ func (o *objectRequest) deleteForS3(ctx context.Context, at swift.Timestamp, id 
 // be stale, or a failed request may have enabled versioning on a replica that was not read.
 func (o *objectRequest) deleteInUnversioned(ctx context.Context, id string) *web.Response {
 	at, err := swift.ParseTimestamp(id)
-	hidden, ok := hiddenContainer(o.path.Container)
+	hidden, ok := versioned.Container(o.path.Container)
 	if err != nil || !ok {
 		return web.NewResponse(http.StatusNotFound)
 	}
@@ -153,7 +154,7 @@ func (o *objectRequest) deleteVersion(ctx context.Context, at swift.Timestamp, i
 		return errResp
 	}
 	del := o.versionRequest(at)
-	if link.linksTo(at) {
+	if link.LinksTo(at) {
 		// Remove the link first, so that it never dangles, but only after checking that the
 		// client may delete the version.
 		if errResp := o.prepareDelete(ctx, del); errResp != nil {
@@ -172,20 +173,20 @@ func (o *objectRequest) deleteVersion(ctx context.Context, at swift.Timestamp, i
 		return resp
 	}
 	// A concurrent request may have made the version current without seeing its deletion.
-	if link, errResp = o.loadCurrent(ctx); errResp == nil && link.linksTo(at) {
+	if link, errResp = o.loadCurrent(ctx); errResp == nil && link.LinksTo(at) {
 		if errResp = o.unlinkPreAuthorized(ctx, link); errResp == nil {
 			errResp = o.linkOutranked(ctx, link)
 		}
-		link = currentState{}
+		link = versioned.Current{}
 	}
 	if errResp != nil {
 		resp.Discard()
 		return errResp
 	}
-	resp.Header.Set(versionHeader, id)
-	resp.Header.Set(currentHeader, nullVersion)
-	if link.linked {
-		resp.Header.Set(currentHeader, link.id.Internal())
+	resp.Header.Set(versioned.IDHeader, id)
+	resp.Header.Set(currentHeader, versioned.NullID)
+	if link.Linked {
+		resp.Header.Set(currentHeader, link.ID.Internal())
 	}
 	return resp
 }
@@ -214,13 +215,13 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled
 		return web.Plain(http.StatusConflict, "A lifecycle rule is deleting the specified version")
 	}
 	previous, errResp := o.loadCurrent(ctx)
-	if errResp == nil && enabled && previous.plain {
+	if errResp == nil && enabled && previous.Plain {
 		_, errResp = o.archiveCurrent(ctx)
 	}
 	if errResp != nil {
 		return errResp
 	}
-	replaces := !enabled && previous.plain && previous.id != at
+	replaces := !enabled && previous.Plain && previous.ID != at
 	if replaces && isNull(head.Header, at.Internal()) { // the write of the plain object may be about to delete it
 		return web.Plain(http.StatusConflict, "The specified version is a null version that the current object has replaced")
 	}
@@ -248,17 +249,17 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled
 
 // undoRestore makes the previous version current again, because the restored one has been deleted concurrently,
 // by a request that may not have seen the link.
-func (o *objectRequest) undoRestore(ctx context.Context, restored swift.Timestamp, previous currentState) *web.Response {
+func (o *objectRequest) undoRestore(ctx context.Context, restored swift.Timestamp, previous versioned.Current) *web.Response {
 	cur, errResp := o.loadCurrent(ctx)
-	if errResp != nil || !cur.linksTo(restored) && (!cur.absent() || cur.modified.DeletedAt() == cur.modified) { // a newer write has won
+	if errResp != nil || !cur.LinksTo(restored) && (!cur.Absent() || cur.Modified.DeletedAt() == cur.Modified) { // a newer write has won
 		return errResp
 	}
-	cur.modified = swift.NewTimestamp(cur.modified.Ticks()+1, 0) // the deletion may still write a tombstone one tick after the link
+	cur.Modified = swift.NewTimestamp(cur.Modified.Ticks()+1, 0) // the deletion may still write a tombstone one tick after the link
 	var want *storedVersion
-	if !previous.absent() {
-		head := o.head(ctx, previous.id)
+	if !previous.Absent() {
+		head := o.head(ctx, previous.ID)
 		if head.Discard(); head.OK() {
-			want = &storedVersion{previous.id, head.Header, head.ContentLength}
+			want = &storedVersion{previous.ID, head.Header, head.ContentLength}
 		} else if head.Status != http.StatusNotFound {
 			return web.NewResponse(http.StatusServiceUnavailable)
 		}
@@ -338,11 +339,11 @@ func lacksLength(req *web.Request) bool {
 
 // mayHaveLost reports whether v, which may be nil, belongs to a PUT or DELETE whose effect the restore's link has superseded.
 // A version can also be noncurrent because its tombstone was reclaimed or its condition failed, so such a one counts only if it is recent.
-func (o *objectRequest) mayHaveLost(v *storedVersion, previous currentState) bool {
-	if v == nil || !v.id.After(previous.written) {
+func (o *objectRequest) mayHaveLost(v *storedVersion, previous versioned.Current) bool {
+	if v == nil || !v.id.After(previous.Written) {
 		return false
 	}
-	explained := previous.written.IsZero() || v.header.Get(tentativeHeader) != ""
+	explained := previous.Written.IsZero() || v.header.Get(tentativeHeader) != ""
 	return !explained || o.mover.Clock.Now().Sub(v.id.Time()) < restoredLinkAge
 }
 

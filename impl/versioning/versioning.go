@@ -18,6 +18,7 @@ import (
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archive"
 	"apus/impl/versioning/record"
 	"apus/impl/web"
@@ -26,12 +27,7 @@ import (
 const (
 	source = "OV" // identifies sub-requests in logs
 
-	enabledHeader = "X-Versions-Enabled"
-	versionHeader = "X-Object-Version-Id"
 	currentHeader = "X-Object-Current-Version-Id"
-	// StoredHeader gives other filters the id under which a version is stored (see Stored). It
-	// differs from X-Object-Version-Id for the null version, and is absent for a plain object.
-	StoredHeader = "X-Backend-Stored-Version-Id"
 	// FirstAttemptHeader marks a PUT whose X-Timestamp no earlier attempt has had. What is stored under that
 	// version ID then belongs to another write.
 	FirstAttemptHeader = "X-Backend-First-Attempt"
@@ -41,8 +37,6 @@ const (
 	// NoncurrentHeader makes an S3 DELETE of a version or delete marker fail with 412 if that is the current one.
 	NoncurrentHeader = "X-Backend-Only-Noncurrent"
 
-	enabledSysmeta        = "X-Container-Sysmeta-Versions-Enabled"
-	locationSysmeta       = "X-Container-Sysmeta-Versions-Container"
 	versionsSymlinkHeader = "X-Object-Sysmeta-Versions-Symlink"
 
 	bytesHeader = "X-Container-Bytes-Used"
@@ -50,9 +44,6 @@ const (
 	// Headers of the slo filter.
 	sloEtag = "X-Object-Sysmeta-Slo-Etag"
 	sloSize = "X-Object-Sysmeta-Slo-Size"
-
-	// nullVersion is the id of an object written while versioning was off.
-	nullVersion = "null"
 )
 
 var (
@@ -116,7 +107,7 @@ func (f *filter) Serve(ctx context.Context, client *web.Request) *web.Response {
 
 // serveObject dispatches an object request according to the container's settings.
 func (f *filter) serveObject(ctx context.Context, client *web.Request, version string, path swift.Path) *web.Response {
-	if key, id, ok := keyOfVersion(path); ok && client.Method == http.MethodPost {
+	if key, id, ok := versioned.ParsePath(path); ok && client.Method == http.MethodPost {
 		return f.postVersion(ctx, client, version, key, id)
 	}
 	bucket := f.settings(ctx, client, path)
@@ -124,7 +115,7 @@ func (f *filter) serveObject(ctx context.Context, client *web.Request, version s
 	switch {
 	case bucket.Status >= 500 && (writes || mayReadVersion(client)): // the proxy app's own lookup could succeed, and it would serve the link
 		return web.NewResponse(http.StatusServiceUnavailable)
-	case writes && bucket.VersionsContainer() == "" && info.Strong(client, bucket) && !strings.Contains(path.Container, reserved):
+	case writes && bucket.VersionsContainer() == "" && info.Strong(client, bucket) && !strings.Contains(path.Container, swift.Reserved):
 		return f.whileUnversioned(ctx, client, path.Parent(), func() *web.Response { return f.serveKey(ctx, client, version, path, bucket) })
 	}
 	return f.serveKey(ctx, client, version, path, bucket)
@@ -249,7 +240,7 @@ func (o *objectRequest) s3() bool { return o.req.Meta.S3Versioning }
 
 // versionPath returns the path at which a version is stored.
 func (o *objectRequest) versionPath(id swift.Timestamp) swift.Path {
-	return swift.Path{Account: o.path.Account, Container: o.hidden, Object: versionName(o.path.Object, id)}
+	return versioned.Path(o.path, o.hidden, id)
 }
 
 // ensureTimestamp returns the request's X-Timestamp, setting it first if it is missing.

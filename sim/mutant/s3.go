@@ -42,7 +42,7 @@ func s3Bugs() []Mutant {
 			Edits: []Edit{
 				unlinkFirst(),
 				{versioningDir + "relink.go", "	ctx = context.WithoutCancel(ctx)\n", ""},
-				{versioningDir + "relink.go", "\tif !cur.absent() && !cur.linksTo(id) {", "\tif !cur.linksTo(id) {"},
+				{versioningDir + "relink.go", "\tif !cur.Absent() && !cur.LinksTo(id) {", "\tif !cur.LinksTo(id) {"},
 			},
 		}, {
 			Name:     "s3-parts-taken-away",

@@ -19,7 +19,7 @@ func s3LifecycleBugs() []Mutant {
 			listOneReplica(),
 			Edit{versioningDir + "relink.go", "		head := o.head(ctx, id)\n		head.Discard()\n		switch {\n", "		head := o.head(ctx, id)\n		head.Discard()\n		switch {\n" +
 				"		case isMarkerType(list.peek(ctx).text(\"content_type\")):\n			return nil, nil\n"},
-			Edit{versioningDir + "relink.go", "	return want == nil || want.id.Before(c.id) ||\n", "	return want != nil &&\n"}),
+			Edit{versioningDir + "relink.go", "	return want == nil || want.id.Before(c.ID) ||\n", "	return want != nil &&\n"}),
 	}
 }
 

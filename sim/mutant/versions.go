@@ -26,9 +26,9 @@ func s3VersioningBugs() []Mutant {
 			Edit{relink, "	if moved { // if the version", "	if moved && !resp.OK() { // if the version"},
 			Edit{relink, "!followed || resp.Status != http.StatusNotFound", "!followed || resp.Status != http.StatusGone"}),
 		in("races", "stale-delete-current", "s3-next-version-of-one-replica", "an older version becomes current because one replica's listing lacks the next",
-			listOneReplica(), Edit{relink, "	return want == nil || want.id.Before(c.id) ||\n", "	return want == nil ||\n"}),
+			listOneReplica(), Edit{relink, "	return want == nil || want.id.Before(c.ID) ||\n", "	return want == nil ||\n"}),
 		in("s3", writes, "s3-marker-hides-for-good", "an object stays hidden when its last delete marker is deleted",
-			Edit{relink, "\tif !cur.absent() && !cur.linksTo(id) {", "\tif !cur.linksTo(id) {"}),
+			Edit{relink, "\tif !cur.Absent() && !cur.LinksTo(id) {", "\tif !cur.LinksTo(id) {"}),
 		in("s3", writes, "s3-suspended-put-drops-versions", "a PUT with versioning suspended deletes versions that are not the null version",
 			Edit{null, "ok && row.takeNull(id.Internal())", "ok"}),
 		in("s3", writes, "s3-replaced-null-returns", "a null version that was replaced with versioning suspended comes back",
@@ -38,6 +38,6 @@ func s3VersioningBugs() []Mutant {
 		foundWith("lifecycle", "features=lifecycle,suspension", "s3-suspended-delete-without-marker", "a DELETE with versioning suspended writes no marker, and a lifecycle rule brings the object back", "model/listing",
 			Edit{versioningDir + "versioning.go", "(enabled || o.s3())", "enabled"}),
 		inCases("features=versioning", "link-tombstone-reclaimed", "the tombstone of an old link is reclaimed at once, and a node that was down brings the link back",
-			Edit{versioningDir + "link.go", "swift.TombstoneAfter(link.modified, o.mover.Clock.Now())", "swift.NewTimestamp(link.modified.Ticks()+1, 0)"}),
+			Edit{versioningDir + "link.go", "swift.TombstoneAfter(link.Modified, o.mover.Clock.Now())", "swift.NewTimestamp(link.Modified.Ticks()+1, 0)"}),
 	}
 }

@@ -160,18 +160,6 @@ func (m *Mover) PutMarker(
 	return m.Next.Serve(ctx, sub)
 }
 
-// WriteTime returns an object's write time from the first of the named response headers that
-// has one, or else from Last-Modified.
-func WriteTime(h http.Header, names ...string) (swift.Timestamp, bool) {
-	for _, name := range names {
-		if t, err := swift.ParseTimestamp(h.Get(name)); err == nil {
-			return t, true
-		}
-	}
-	t, ok := web.ParseDate(h.Get("Last-Modified"))
-	return swift.TimestampOf(t), ok
-}
-
 // ContainerOf returns the container that a versions location names. The setting may be
 // percent-encoded and may be followed by a path.
 func ContainerOf(setting string) string {

@@ -9,6 +9,7 @@ import (
 	"apus/impl/lib/quorum"
 	"apus/impl/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -57,7 +58,7 @@ func (w *write) archiveCurrent(ctx context.Context) *web.Response {
 		current.Abandon()
 		return web.NewResponse(http.StatusPreconditionFailed)
 	}
-	at, ok := archive.WriteTime(current.Header, "X-Timestamp")
+	at, ok := versioned.WriteTime(current.Header, "X-Timestamp")
 	if !ok || w.keepParts(ctx, current.Header) != nil {
 		current.Abandon()
 		return web.NewResponse(http.StatusServiceUnavailable)
