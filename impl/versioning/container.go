@@ -13,6 +13,7 @@ import (
 	"apus/impl/swift"
 	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archive"
+	"apus/impl/versioning/listing"
 	"apus/impl/web"
 )
 
@@ -29,7 +30,7 @@ func (f *filter) serveContainer(ctx context.Context, client *web.Request, versio
 	case req.Method == http.MethodDelete:
 		return f.deleteContainer(ctx, &req, path)
 	case req.Method == http.MethodGet && req.Query().Has("versions"):
-		declareVersionListing(&req)
+		listing.DeclareEffects(&req)
 	}
 	resp := f.next.Serve(ctx, &req)
 	versioned.ShowEnabled(resp.Header)
@@ -44,7 +45,8 @@ func (f *filter) serveContainer(ctx context.Context, client *web.Request, versio
 		// The settings in the response may be stale, so look for versions anyway.
 		hidden, _ = versioned.Container(path.Container)
 	}
-	return f.listing(ctx, &req, resp, path, hidden)
+	reader := keyReader{&objectRequest{filter: f, req: &req, version: "v1", path: path, hidden: hidden}}
+	return f.lister.Container(ctx, &req, resp, path, hidden, reader)
 }
 
 // addBytes adds the bytes used by the versions to the container's X-Container-Bytes-Used.
@@ -318,17 +320,16 @@ func (f *filter) requireEmpty(ctx context.Context, req *web.Request, path swift.
 }
 
 // firstRows returns the first objects that a majority lists. A missing container has none.
-func (f *filter) firstRows(ctx context.Context, req *web.Request, path swift.Path, limit int) ([]entry, error) {
+func (f *filter) firstRows(ctx context.Context, req *web.Request, path swift.Path, limit int) ([]listing.Entry, error) {
 	list := f.mover.Request(req, http.MethodGet, "v1", path)
 	list.SetQuery(url.Values{"format": {"json"}, "limit": {strconv.Itoa(limit)}})
 	info.RequireMajority(list)
 	resp := f.next.Serve(ctx, list)
-	text, err := resp.ReadAll(maxListing)
-	entries, ok := decodeListing(text)
+	entries, ok := listing.Read(resp)
 	switch {
 	case resp.Status == http.StatusNotFound:
 		return nil, nil
-	case !resp.OK() || err != nil || !ok:
+	case !resp.OK() || !ok:
 		return nil, rows.Unexpected(list, resp)
 	}
 	return entries, nil

@@ -7,7 +7,7 @@
 // Requests with web.Meta.S3Versioning get Amazon's semantics on the same storage: deleting the
 // current version makes the next one current (relink.go), the null version keeps its id and a
 // DELETE with versioning suspended writes a null delete marker (null.go), and listings page as
-// ListObjectVersions does (s3_listing.go).
+// ListObjectVersions does (package listing).
 //
 // # Authorization
 //
@@ -24,7 +24,6 @@
 //
 //   - A write can get 503 if versioning is first enabled during it, and an upload also if the bucket's
 //     Object Lock changes.
-//   - A listing of versions finishes the last write of a key whose rows disagree (latest.go).
 //   - Proxies of earlier releases use no record, so the limits below apply while any of them serves c.
 //
 // # Limits in eventually consistent policies

@@ -2,7 +2,6 @@ package versioning
 
 import (
 	"context"
-	"maps"
 	"net/http"
 
 	"apus/impl/client/info"
@@ -56,23 +55,6 @@ func (o *objectRequest) mayBeLinked(ctx context.Context) bool {
 		errResp.Discard()
 	}
 	return errResp != nil || cur.Linked
-}
-
-// declareVersionListing declares the effects of a container's GET with the parameter versions.
-func declareVersionListing(req *web.Request) {
-	req.Declared = req.Effects()
-	if req.Query().Has("path") { // it selects the current objects, but the prefix selects the versions
-		byPrefix, query := *req, maps.Clone(req.Query())
-		query.Del("path")
-		byPrefix.SetQuery(query)
-		byPrefix.Declared = nil
-		req.Declared = append(req.Declared, byPrefix.Effects()...)
-	}
-	for i, e := range req.Declared {
-		if e.Kind == effect.List && e.Action == "" {
-			req.Declared[i].Action = "ListBucketVersions"
-		}
-	}
 }
 
 // ownRequest returns a sub-request for a record, or for a step of a bucket's record. It needs no permit, because any request, even a read,

@@ -57,16 +57,6 @@ func markNull(h http.Header, id swift.Timestamp) {
 	h.Set(listingType, listed)
 }
 
-// takeNull removes the parameter from a row and reports whether it is a null version.
-func (e entry) takeNull(id string) (null bool) {
-	for _, key := range [...]string{"content_type", "hash"} {
-		if rest, is := versioned.CutNull(e.text(key), id); rest != e.text(key) {
-			e[key], null = rest, null || is
-		}
-	}
-	return null
-}
-
 // isNull reports whether the version that is stored under id with header h is a null version.
 func isNull(h http.Header, id string) bool {
 	_, nullObject := versioned.CutNull(h.Get(listingType), id)
@@ -92,14 +82,14 @@ func (o *objectRequest) setVersionIDs(h http.Header, id string) {
 // listNulls returns the ids of the null versions in the versions container, newest first.
 func (o *objectRequest) listNulls(ctx context.Context) (ids []swift.Timestamp, errResp *web.Response) {
 	list := o.versionRows(o.limits.ContainerListingLimit)
-	swift.ListingFilter{Parameter: versioned.NullParameter}.SetHeader(list.request.Header)
-	for ; list.peek(ctx) != nil; list.pop() {
-		row := list.peek(ctx)
-		if _, id, ok := versioned.ParseName(row.key()); ok && row.takeNull(id.Internal()) {
+	swift.ListingFilter{Parameter: versioned.NullParameter}.SetHeader(list.Request.Header)
+	for ; list.Peek(ctx) != nil; list.Pop() {
+		row := list.Peek(ctx)
+		if _, id, ok := versioned.ParseName(row.Key()); ok && row.TakeNull(id.Internal()) {
 			ids = append(ids, id)
 		}
 	}
-	return ids, list.errResp
+	return ids, list.ErrResp
 }
 
 // confirmNullRow returns 503 unless every later listNulls finds the null version that has just been
@@ -122,9 +112,9 @@ func (o *objectRequest) lacksNullRow(ctx context.Context, id swift.Timestamp) (b
 	req := o.mover.Request(o.req, http.MethodGet, "v1", swift.Path{Account: o.path.Account, Container: o.hidden})
 	req.SetQuery(url.Values{"prefix": {name}})
 	info.RequireStableRows(req)
-	list := o.newRowIterator(req, "", 1)
-	if row := list.peek(ctx); list.errResp != nil || row != nil && row.key() == name && row.takeNull(id.Internal()) {
-		return false, list.errResp
+	list := o.lister.Rows(req, 1)
+	if row := list.Peek(ctx); list.ErrResp != nil || row != nil && row.Key() == name && row.TakeNull(id.Internal()) {
+		return false, list.ErrResp
 	}
 	// No row is needed if a concurrent request has deleted it, or archived it again through the Swift API.
 	head := o.head(ctx, id)

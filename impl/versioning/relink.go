@@ -11,6 +11,7 @@ import (
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/swift/versioned"
+	"apus/impl/versioning/listing"
 	"apus/impl/web"
 )
 
@@ -41,10 +42,10 @@ type storedVersion struct {
 }
 
 // versionRows lists the object's versions from a majority, newest first.
-func (o *objectRequest) versionRows(limit int) *rowIterator {
+func (o *objectRequest) versionRows(limit int) *listing.Rows {
 	req := o.versionListing()
 	info.RequireMajority(req)
-	return o.newRowIterator(req, "", limit)
+	return o.lister.Rows(req, limit)
 }
 
 func (o *objectRequest) versionListing() *web.Request {
@@ -55,9 +56,9 @@ func (o *objectRequest) versionListing() *web.Request {
 
 // newest returns the newest version or delete marker other than skip; nil if there is none.
 func (o *objectRequest) newest(ctx context.Context, cur versioned.Current, skip swift.Timestamp) (*storedVersion, *web.Response) {
-	list := o.versionRows(firstPage)
-	for ; list.peek(ctx) != nil; list.pop() {
-		_, id, ok := versioned.ParseName(list.peek(ctx).key())
+	list := o.versionRows(listing.FirstPage)
+	for ; list.Peek(ctx) != nil; list.Pop() {
+		_, id, ok := versioned.ParseName(list.Peek(ctx).Key())
 		if !ok || id == skip {
 			continue
 		}
@@ -73,7 +74,7 @@ func (o *objectRequest) newest(ctx context.Context, cur versioned.Current, skip 
 			return &storedVersion{id, head.Header, head.ContentLength}, nil
 		}
 	}
-	return nil, list.errResp
+	return nil, list.ErrResp
 }
 
 // repairLink makes the newest version current, or removes the link if that is a delete marker.

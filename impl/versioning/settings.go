@@ -10,6 +10,7 @@ import (
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/swift/versioned"
+	"apus/impl/versioning/listing"
 	"apus/impl/web"
 )
 
@@ -69,9 +70,8 @@ func (f *filter) accountLacks(ctx context.Context, req *web.Request, account, hi
 	list.SetQuery(url.Values{"format": {"json"}, "prefix": {hidden}, "limit": {"1"}})
 	info.RequireMajority(list)
 	resp := f.next.Serve(ctx, list)
-	text, err := resp.ReadAll(maxListing)
-	containers, ok := decodeListing(text)
-	return resp.OK() && err == nil && ok && (len(containers) == 0 || containers[0].text("name") != hidden)
+	containers, ok := listing.Read(resp)
+	return resp.OK() && ok && (len(containers) == 0 || containers[0].Text("name") != hidden)
 }
 
 // headByHalf reports whether a versions container was found, and whether exactly half of its primaries responded.

@@ -253,12 +253,12 @@ func (w *bucketWriter) emptyRemnant(ctx context.Context, p swift.Path, remnant *
 	}
 	written := make([]time.Time, len(rows))
 	for i, row := range rows {
-		if written[i], err = time.Parse("2006-01-02T15:04:05", row.text("last_modified")); err != nil || written[i].Sub(deleted.Time()) > w.maxOverlap() {
+		if written[i], err = time.Parse("2006-01-02T15:04:05", row.Text("last_modified")); err != nil || written[i].Sub(deleted.Time()) > w.maxOverlap() {
 			return w.revive(ctx, p, remnant)
 		}
 	}
 	for i, row := range rows {
-		object := swift.Path{Account: p.Account, Container: p.Container, Object: row.text("name")}
+		object := swift.Path{Account: p.Account, Container: p.Container, Object: row.Text("name")}
 		if err := w.erase(ctx, object, remnant.PolicyIndex, swift.TimestampOf(written[i])); err != nil {
 			return err
 		}

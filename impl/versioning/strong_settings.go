@@ -151,7 +151,8 @@ type reply struct {
 }
 
 func consume(resp *web.Response) *reply {
-	body, _ := resp.ReadAll(maxListing) // the text is optional
+	const maxBody = 1 << 20
+	body, _ := resp.ReadAll(maxBody) // the text is optional
 	return &reply{resp.Status, resp.Header, body}
 }
 

@@ -80,14 +80,14 @@ func (k *keyState) Version(id swift.Timestamp) decision.Object {
 }
 
 func (k *keyState) Newest(except swift.Timestamp) decision.Object {
-	list := k.newRowIterator(k.versionListing(), "", 2)
-	for ; k.err == nil && list.peek(k.ctx) != nil; list.pop() {
+	list := k.lister.Rows(k.versionListing(), 2)
+	for ; k.err == nil && list.Peek(k.ctx) != nil; list.Pop() {
 		// The row of a version remains for a while if it was deleted without a record.
-		if _, id, ok := versioned.ParseName(list.peek(k.ctx).key()); ok && id != except && k.Version(id).Exists {
+		if _, id, ok := versioned.ParseName(list.Peek(k.ctx).Key()); ok && id != except && k.Version(id).Exists {
 			return k.Version(id)
 		}
 	}
-	k.failListing(list.errResp)
+	k.failListing(list.ErrResp)
 	return decision.Object{}
 }
 
@@ -111,9 +111,9 @@ func (k *keyState) isListed(id swift.Timestamp) bool {
 	req, name := k.versionListing(), versioned.Name(k.path.Object, id)
 	req.SetQuery(map[string][]string{"prefix": {name}})
 	info.RequireMajority(req) // the policy may no longer be strong
-	list := k.newRowIterator(req, "", 1)
-	row := list.peek(k.ctx)
-	k.failListing(list.errResp)
+	list := k.lister.Rows(req, 1)
+	row := list.Peek(k.ctx)
+	k.failListing(list.ErrResp)
 	return row != nil
 }
 

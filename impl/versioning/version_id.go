@@ -97,9 +97,7 @@ func (o *objectRequest) readVersion(ctx context.Context, at swift.Timestamp, id 
 	return resp
 }
 
-func isMarker(h http.Header) bool { return isMarkerType(h.Get("Content-Type")) }
-
-func isMarkerType(contentType string) bool { return contentType == archive.DeleteMarker }
+func isMarker(h http.Header) bool { return h.Get("Content-Type") == archive.DeleteMarker }
 
 // readNull serves GET and HEAD of an object that was written while versioning was off. If the current object is
 // a version, the response is 404: the request has been authorized only for the null version.

@@ -20,6 +20,7 @@ import (
 	"apus/impl/swift/objectlock"
 	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archive"
+	"apus/impl/versioning/listing"
 	"apus/impl/versioning/record"
 	"apus/impl/web"
 )
@@ -58,6 +59,7 @@ var (
 type filter struct {
 	next     web.Handler
 	mover    *archive.Mover
+	lister   *listing.Lister
 	policies *policy.Set
 	limits   *swift.Limits
 	idsAhead swift.Stamps // version ids that are ahead of the clock
@@ -85,7 +87,9 @@ func clockOf(env *middleware.Env) host.Clock {
 
 func newFilter(next web.Handler, sw *config.Swift, clock host.Clock) *filter {
 	mover := &archive.Mover{Next: next, Source: source, MaxFileSize: sw.Limits.MaxFileSize, Reserved: true, Clock: clock}
-	return &filter{next: linkGuard{next, mover}, mover: mover, policies: sw.Policies, limits: &sw.Limits}
+	guarded := linkGuard{next, mover}
+	lister := &listing.Lister{Next: guarded, Mover: mover, Limits: &sw.Limits}
+	return &filter{next: guarded, mover: mover, lister: lister, policies: sw.Policies, limits: &sw.Limits}
 }
 
 // Serve handles account listings and container and object requests of the client API.
@@ -96,7 +100,7 @@ func (f *filter) Serve(ctx context.Context, client *web.Request) *web.Response {
 	}
 	switch {
 	case path.IsAccount() && client.Method == http.MethodGet && !client.Meta.S3Versioning: // ListBuckets shows no usage
-		return f.serveAccountListing(ctx, client, path)
+		return f.lister.Account(ctx, client, path)
 	case path.IsAccount():
 		return f.next.Serve(ctx, client)
 	case path.IsContainer():

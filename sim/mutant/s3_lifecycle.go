@@ -18,7 +18,7 @@ func s3LifecycleBugs() []Mutant {
 		foundBy("lifecycle", "s3-late-marker-believed", "an object stays hidden after its delete marker is deleted, because a node still lists the marker", "model/missing",
 			listOneReplica(),
 			Edit{versioningDir + "relink.go", "		head := o.head(ctx, id)\n		head.Discard()\n		switch {\n", "		head := o.head(ctx, id)\n		head.Discard()\n		switch {\n" +
-				"		case isMarkerType(list.peek(ctx).text(\"content_type\")):\n			return nil, nil\n"},
+				"		case list.Peek(ctx).IsMarker():\n			return nil, nil\n"},
 			Edit{versioningDir + "relink.go", "	return want == nil || want.id.Before(c.ID) ||\n", "	return want != nil &&\n"}),
 	}
 }

@@ -5,7 +5,7 @@ func toolBugs() []Mutant {
 	const packed = "impl/storage/diskfile/packed.go"
 	return []Mutant{
 		foundBy("default", "new-version-listed-as-noncurrent", "a listing calls a version noncurrent while it is being written, and a client deletes it", "tools/noncurrent",
-			Edit{versioningDir + "latest_read.go", "k.agree(strong != nil, now) {", "k.agree(strong != nil, now) || true {"}),
+			Edit{versioningDir + "listing/latest_read.go", "k.agree(finish != nil, now) {", "k.agree(finish != nil, now) || true {"}),
 		foundBy("default", "commit-without-space", "a record commits a copy that does not fit, which blocks its key", "space/status",
 			Edit{versioningDir + "strong_space.go", "if !e.Copies() {", "if true {"},
 			Edit{versioningDir + "strong_effects.go", "s.copy(ctx, e, s.write)", "s.copy(ctx, e, s.send)"}),

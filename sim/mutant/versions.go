@@ -4,7 +4,7 @@ const versioningDir = "impl/versioning/"
 
 // listOneReplica makes the versioning filter choose versions from the listing of one replica.
 func listOneReplica() Edit {
-	return Edit{versioningDir + "relink.go", "\tinfo.RequireMajority(req)\n\treturn o.newRowIterator(", "\treturn o.newRowIterator("}
+	return Edit{versioningDir + "relink.go", "\tinfo.RequireMajority(req)\n\treturn o.lister.Rows(", "\treturn o.lister.Rows("}
 }
 
 // unlinkFirst removes the link before the current version is deleted, instead of moving it.
@@ -30,11 +30,11 @@ func s3VersioningBugs() []Mutant {
 		in("s3", writes, "s3-marker-hides-for-good", "an object stays hidden when its last delete marker is deleted",
 			Edit{relink, "\tif !cur.Absent() && !cur.LinksTo(id) {", "\tif !cur.LinksTo(id) {"}),
 		in("s3", writes, "s3-suspended-put-drops-versions", "a PUT with versioning suspended deletes versions that are not the null version",
-			Edit{null, "ok && row.takeNull(id.Internal())", "ok"}),
+			Edit{null, "ok && row.TakeNull(id.Internal())", "ok"}),
 		in("s3", writes, "s3-replaced-null-returns", "a null version that was replaced with versioning suspended comes back",
 			Edit{null, "	for _, id := range ids {\n", "	for _, id := range ids[:0] {\n"}),
 		in("s3", pages, "s3-common-prefix-repeats", "ListObjectVersions repeats the common prefix that ended the previous page",
-			Edit{versioningDir + "s3_listing.go", "	case key > l.marker:", "	case key >= l.marker:"}),
+			Edit{versioningDir + "listing/s3.go", "	case key > l.marker:", "	case key >= l.marker:"}),
 		foundWith("lifecycle", "features=lifecycle,suspension", "s3-suspended-delete-without-marker", "a DELETE with versioning suspended writes no marker, and a lifecycle rule brings the object back", "model/listing",
 			Edit{versioningDir + "versioning.go", "(enabled || o.s3())", "enabled"}),
 		inCases("features=versioning", "link-tombstone-reclaimed", "the tombstone of an old link is reclaimed at once, and a node that was down brings the link back",

@@ -1,4 +1,4 @@
-package versioning
+package listing
 
 import (
 	"context"
@@ -14,11 +14,11 @@ import (
 	"apus/impl/web"
 )
 
-// serveAccountListing adds the bytes of each container's versions to an account listing. An
+// Account serves the GET of an account, and adds the bytes of each container's versions to the listing. An
 // orphaned versions container is listed under the name of its deleted container, so that the
 // owner can see all billed usage.
-func (f *filter) serveAccountListing(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
-	resp := f.next.Serve(ctx, req)
+func (l *Lister) Account(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
+	resp := l.Next.Serve(ctx, req)
 	if !resp.OK() {
 		return resp
 	}
@@ -30,22 +30,22 @@ func (f *filter) serveAccountListing(ctx context.Context, req *web.Request, path
 	if !ok {
 		return replaceBody(resp, text)
 	}
-	hidden := f.hiddenContainers(ctx, req, path)
+	hidden := l.hiddenContainers(ctx, req, path)
 	if len(hidden) == 0 {
 		return replaceBody(resp, text)
 	}
 	q := req.Query()
 	items = addContainers(items, hidden)
-	items = sortAndLimit(items, config.Truth(q.Get("reverse")), parseLimit(q.Get("limit"), f.limits.AccountListingLimit))
+	items = sortAndLimit(items, config.Truth(q.Get("reverse")), parseLimit(q.Get("limit"), l.Limits.AccountListingLimit))
 	return replaceBody(resp, encodeListing(items))
 }
 
 // hiddenContainers lists the versions containers in the range that the client requested. On
 // failure it returns nil, which only leaves their usage out.
-func (f *filter) hiddenContainers(ctx context.Context, req *web.Request, path swift.Path) []entry {
-	sub := f.mover.Request(req, "GET", "v1", path)
+func (l *Lister) hiddenContainers(ctx context.Context, req *web.Request, path swift.Path) []Entry {
+	sub := l.Mover.Request(req, "GET", "v1", path)
 	sub.SetQuery(hiddenRange(req.Query()))
-	resp := f.next.Serve(ctx, sub)
+	resp := l.Next.Serve(ctx, sub)
 	if !resp.OK() {
 		resp.Discard()
 		return nil
@@ -80,21 +80,21 @@ func hiddenRange(clientQuery url.Values) url.Values {
 }
 
 // addContainers merges the versions containers into a listing.
-func addContainers(items, hidden []entry) []entry {
-	byName := map[string]entry{}
+func addContainers(items, hidden []Entry) []Entry {
+	byName := map[string]Entry{}
 	for _, h := range hidden {
-		if name := h.text("name"); name != "" {
+		if name := h.Text("name"); name != "" {
 			byName[versioned.BucketOf(name)] = h
 		}
 	}
 	for _, e := range items {
-		if h := byName[e.text("name")]; h != nil && e["subdir"] == nil {
+		if h := byName[e.Text("name")]; h != nil && e["subdir"] == nil {
 			e["bytes"] = json.Number(strconv.FormatInt(e.number("bytes")+h.number("bytes"), 10))
-			delete(byName, e.text("name"))
+			delete(byName, e.Text("name"))
 		}
 	}
 	for _, h := range hidden {
-		name := versioned.BucketOf(h.text("name"))
+		name := versioned.BucketOf(h.Text("name"))
 		if byName[name] == nil || strings.HasPrefix(name, swift.Reserved) {
 			continue
 		}

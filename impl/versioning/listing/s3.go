@@ -1,4 +1,4 @@
-package versioning
+package listing
 
 import (
 	"cmp"
@@ -19,27 +19,33 @@ import (
 // versions container. Keys are in ascending order, the versions and delete markers of a key
 // are newest first, and only entries after the markers are included.
 type s3Listing struct {
-	objectRequest             // path.Object is the key that is being listed
+	*request
+	// lockedBucket reports that the bucket has Object Lock.
+	lockedBucket bool
+
 	prefix, delimiter, marker string
 	limit                     int
 
-	names, versions *rowIterator
+	names, versions *Rows
+	// key is the key that is being listed.
+	key string
 	// resumed is the name in the versions container after which the marker's key continues; empty
 	// if the listing begins after that key.
 	resumed string
 	// afterPlain reports that the marker is the null version, which the key's row shows as a plain object.
 	afterPlain bool
 	views      map[string]*keyView
-	out        []entry
+	out        []Entry
 }
 
 // listForS3 returns the rows of a ?versions listing. first is the first page of the client's container.
-func (f *filter) listForS3(ctx context.Context, req *web.Request, path swift.Path, hidden string, lockedBucket bool, first []entry) ([]entry, *web.Response) {
+func (r *request) listForS3(ctx context.Context, lockedBucket bool, first []Entry) ([]Entry, *web.Response) {
+	req, path, hidden := r.req, r.path, r.hidden
 	q := req.Query()
 	l := &s3Listing{
-		filter: f, req: req, version: "v1", path: path, hidden: hidden, lockedBucket: lockedBucket,
+		request: r, lockedBucket: lockedBucket,
 		prefix: q.Get("prefix"), delimiter: q.Get("delimiter"), marker: q.Get("marker"),
-		limit: parseLimit(q.Get("limit"), f.limits.ContainerListingLimit),
+		limit: parseLimit(q.Get("limit"), r.Limits.ContainerListingLimit),
 	}
 	l.names = l.list(path.Container, l.prefix, l.delimiter, l.limit)
 	l.names.accept(first)
@@ -50,7 +56,7 @@ func (f *filter) listForS3(ctx context.Context, req *web.Request, path swift.Pat
 	l.versions = l.list(hidden, swift.Reserved+l.prefix, delimiter, l.limit)
 	// A request for a missing container goes to every node, and most buckets have no versions.
 	l.versions.done = hidden == "" ||
-		!info.RequiresMajority(req) && info.Container(ctx, f.next, req, path.Account, hidden).Status == http.StatusNotFound
+		!info.RequiresMajority(req) && info.Container(ctx, r.Next, req, path.Account, hidden).Status == http.StatusNotFound
 	if l.marker != "" {
 		l.versions.marker = versioned.Prefix(l.marker) + ":" // after all timestamps
 	}
@@ -66,34 +72,34 @@ func (f *filter) listForS3(ctx context.Context, req *web.Request, path swift.Pat
 			break
 		}
 	}
-	return l.out[:min(len(l.out), l.limit)], cmp.Or(l.names.errResp, l.versions.errResp)
+	return l.out[:min(len(l.out), l.limit)], cmp.Or(l.names.ErrResp, l.versions.ErrResp)
 }
 
-func (l *s3Listing) list(container, prefix, delimiter string, limit int) *rowIterator {
-	req := l.mover.Request(l.req, http.MethodGet, "v1", swift.Path{Account: l.path.Account, Container: container})
+func (l *s3Listing) list(container, prefix, delimiter string, limit int) *Rows {
+	req := l.Mover.Request(l.req, http.MethodGet, "v1", swift.Path{Account: l.path.Account, Container: container})
 	req.SetQuery(url.Values{"prefix": {prefix}, "delimiter": {delimiter}})
 	info.InheritMajority(req, l.req)
-	return l.newRowIterator(req, "", limit)
+	return l.Rows(req, limit)
 }
 
 // resume positions the listing after one version of the marker's key.
 func (l *s3Listing) resume(ctx context.Context, after string) *web.Response {
-	l.path.Object = l.marker
+	l.key = l.marker
 	keyRows := l.list(l.path.Container, l.marker, "", 1)
 	var cur versioned.Current
-	if row := keyRows.peek(ctx); row.key() == l.marker {
+	if row := keyRows.Peek(ctx); row.Key() == l.marker {
 		cur = currentOfRow(row, l.hidden)
 		l.names.page = slices.Insert(l.names.page, 0, row)
 	}
 	id, err := swift.ParseTimestamp(after)
 	switch {
-	case keyRows.errResp != nil:
-		return keyRows.errResp
+	case keyRows.ErrResp != nil:
+		return keyRows.ErrResp
 	case after != versioned.NullID && err != nil:
 		return web.HTML(http.StatusBadRequest, "invalid version_marker param")
 	case after == versioned.NullID && !cur.Plain && !l.versions.done:
 		var errResp *web.Response
-		if id, errResp = l.archivedNull(ctx, cur); errResp != nil {
+		if id, errResp = l.reader.NullVersion(ctx, l.key, cur); errResp != nil {
 			return errResp
 		}
 	}
@@ -107,25 +113,16 @@ func (l *s3Listing) resume(ctx context.Context, after string) *web.Response {
 // resumeAfterCopy positions the listing after the archived null version, if the key has turned out to have no plain object
 // any more. The page would otherwise list its own marker again, for as long as the row is out of date.
 func (l *s3Listing) resumeAfterCopy(ctx context.Context, cur versioned.Current) *web.Response {
-	id, errResp := l.archivedNull(ctx, cur)
+	id, errResp := l.reader.NullVersion(ctx, l.key, cur)
 	if errResp != nil || id.IsZero() {
 		return errResp
 	}
-	l.resumed = versioned.Name(l.path.Object, id)
-	for len(l.versions.page) > 0 && l.versions.page[0].key() <= l.resumed {
-		l.versions.pop()
+	l.resumed = versioned.Name(l.key, id)
+	for len(l.versions.page) > 0 && l.versions.page[0].Key() <= l.resumed {
+		l.versions.Pop()
 	}
 	l.versions.seek(l.resumed)
 	return nil
-}
-
-// archivedNull returns the ID of the null version of a key that has no plain object, or zero if there is none.
-func (l *s3Listing) archivedNull(ctx context.Context, cur versioned.Current) (swift.Timestamp, *web.Response) {
-	stored, errResp := l.listNulls(ctx)
-	if errResp != nil {
-		return swift.Timestamp{}, errResp
-	}
-	return l.chooseNull(ctx, cur, stored)
 }
 
 // group returns the common prefix that a key is rolled up into, or "" if the key is listed
@@ -139,10 +136,10 @@ func (l *s3Listing) group(key string) string {
 }
 
 // nextKey returns the key or common prefix of the next row of a container; empty at the end.
-func (l *s3Listing) nextKey(ctx context.Context, list *rowIterator) string {
-	for ; list.peek(ctx) != nil; list.pop() {
-		row := list.peek(ctx)
-		key, ok := row.key(), true
+func (l *s3Listing) nextKey(ctx context.Context, list *Rows) string {
+	for ; list.Peek(ctx) != nil; list.Pop() {
+		row := list.Peek(ctx)
+		key, ok := row.Key(), true
 		if list == l.versions && row["subdir"] != nil {
 			key = strings.TrimPrefix(key, swift.Reserved)
 		} else if list == l.versions {
@@ -168,7 +165,7 @@ func (l *s3Listing) step(ctx context.Context) (more bool, errResp *web.Response)
 	case l.group(key) == "":
 		return true, l.listKey(ctx, key)
 	case key > l.marker:
-		l.out, l.marker = append(l.out, entry{"subdir": key}), key
+		l.out, l.marker = append(l.out, Entry{"subdir": key}), key
 	}
 	l.skipGroup(ctx, l.names, key, key)
 	l.skipGroup(ctx, l.versions, key, swift.Reserved+key)
@@ -177,10 +174,10 @@ func (l *s3Listing) step(ctx context.Context) (more bool, errResp *web.Response)
 
 // skipGroup consumes the rows of a common prefix. stored is that prefix as it appears in the
 // container of list.
-func (l *s3Listing) skipGroup(ctx context.Context, list *rowIterator, group, stored string) {
+func (l *s3Listing) skipGroup(ctx context.Context, list *Rows, group, stored string) {
 	for len(list.page) > 0 && l.nextKey(ctx, list) == group {
 		rolledUp := list.page[0]["subdir"] != nil
-		if list.pop(); rolledUp {
+		if list.Pop(); rolledUp {
 			return
 		}
 		list.seek(stored + string(utf8.MaxRune))
@@ -209,18 +206,18 @@ type keyListing struct {
 	// older reports that the page has a version of the key that is not pending.
 	older bool
 	// link is the row of a link whose version has not been listed yet.
-	link entry
+	link Entry
 	// null is the id of the null version, once it is known.
 	null swift.Timestamp
 }
 
 // listKey lists the versions and delete markers of a key until the page is full.
 func (l *s3Listing) listKey(ctx context.Context, key string) *web.Response {
-	l.path.Object = key
+	l.key = key
 	k := &keyListing{resumed: l.resumed != "" && strings.HasPrefix(l.resumed, versioned.Prefix(key))}
-	var row entry
+	var row Entry
 	if l.nextKey(ctx, l.names) == key {
-		row = l.names.peek(ctx)
+		row = l.names.Peek(ctx)
 		k.shown = currentOfRow(row, l.hidden)
 	}
 	listed := k.shown
@@ -237,7 +234,7 @@ func (l *s3Listing) listKey(ctx context.Context, key string) *web.Response {
 		}
 	}
 	if row != nil {
-		l.names.pop()
+		l.names.Pop()
 	}
 	switch {
 	case k.shown.Plain && !k.resumed:
@@ -249,8 +246,8 @@ func (l *s3Listing) listKey(ctx context.Context, key string) *web.Response {
 		}
 	}
 	for len(l.out) < l.limit && l.nextKey(ctx, l.versions) == key {
-		row := l.versions.peek(ctx)
-		l.versions.pop()
+		row := l.versions.Peek(ctx)
+		l.versions.Pop()
 		if errResp := l.listVersion(ctx, k, row); errResp != nil {
 			return errResp
 		}
@@ -260,8 +257,8 @@ func (l *s3Listing) listKey(ctx context.Context, key string) *web.Response {
 }
 
 // isLatest reports whether the key's next row is listed as the latest.
-func (l *s3Listing) isLatest(ctx context.Context, k *keyListing, row entry, id swift.Timestamp) (bool, *web.Response) {
-	switch marker := isMarkerType(row.text("content_type")); {
+func (l *s3Listing) isLatest(ctx context.Context, k *keyListing, row Entry, id swift.Timestamp) (bool, *web.Response) {
+	switch marker := row.IsMarker(); {
 	case k.latest(id, marker):
 		return true, nil
 	case !k.shown.Absent(), !marker:
@@ -269,14 +266,14 @@ func (l *s3Listing) isLatest(ctx context.Context, k *keyListing, row entry, id s
 	case k.older || !k.resumed:
 		return !k.older, nil
 	}
-	top := l.list(l.hidden, versioned.Prefix(l.path.Object), "", 1)
-	first := top.peek(ctx)
-	return first.key() == row.key(), top.errResp
+	top := l.list(l.hidden, versioned.Prefix(l.key), "", 1)
+	first := top.Peek(ctx)
+	return first.Key() == row.Key(), top.ErrResp
 }
 
 // listVersion lists a row of the versions container.
-func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry) *web.Response {
-	_, id, _ := versioned.ParseName(row.key())
+func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row Entry) *web.Response {
+	_, id, _ := versioned.ParseName(row.Key())
 	switch {
 	case k.deleted(id):
 		return nil
@@ -289,11 +286,11 @@ func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row entry) *
 	if errResp != nil {
 		return errResp
 	}
-	null := row.takeNull(id.Internal())
+	null := row.TakeNull(id.Internal())
 	if null && k.null.IsZero() && !k.shown.Plain {
 		// The key's null version may be a row that this page has not seen.
 		if k.null = id; k.resumed || k.link != nil || l.mayHaveOlderNull() {
-			if k.null, errResp = l.archivedNull(ctx, k.shown); errResp != nil {
+			if k.null, errResp = l.reader.NullVersion(ctx, l.key, k.shown); errResp != nil {
 				return errResp
 			}
 		}
@@ -318,30 +315,26 @@ func (l *s3Listing) outlivesReplacement(ctx context.Context, id swift.Timestamp)
 	if !l.lockedBucket {
 		return false, nil
 	}
-	if locked, errResp := l.hasHadLock(ctx, id); !locked {
+	if locked, errResp := l.reader.HasHadLock(ctx, l.key, id); !locked {
 		return false, errResp
 	}
-	cur, errResp := l.loadCurrent(ctx)
+	cur, errResp := l.reader.Current(ctx, l.key)
 	if errResp != nil {
 		return false, errResp
 	}
-	stored, errResp := l.listNulls(ctx)
-	if errResp != nil {
-		return false, errResp
-	}
-	null, errResp := l.chooseNull(ctx, cur, stored)
+	null, errResp := l.reader.NullVersion(ctx, l.key, cur)
 	return errResp == nil && !null.IsZero() && null != id, errResp
 }
 
 // mayHaveOlderNull reports whether the key's remaining rows may include a null version. It reads only
 // buffered rows, so that most keys need no further request.
 func (l *s3Listing) mayHaveOlderNull() bool {
-	prefix := versioned.Prefix(l.path.Object)
+	prefix := versioned.Prefix(l.key)
 	for _, row := range l.versions.page {
-		if !strings.HasPrefix(row.key(), prefix) {
+		if !strings.HasPrefix(row.Key(), prefix) {
 			return false
 		}
-		if strings.Contains(row.text("content_type"), versioned.NullParameter) || strings.Contains(row.text("hash"), versioned.NullParameter) {
+		if strings.Contains(row.Text("content_type"), versioned.NullParameter) || strings.Contains(row.Text("hash"), versioned.NullParameter) {
 			return true
 		}
 	}
@@ -357,11 +350,11 @@ func (l *s3Listing) listLink(k *keyListing) {
 	}
 }
 
-func (l *s3Listing) add(row entry, id swift.Timestamp, latest bool) {
-	if !isMarkerType(row.text("content_type")) { // the ID of a lifecycle rule's marker is backdated
+func (l *s3Listing) add(row Entry, id swift.Timestamp, latest bool) {
+	if !row.IsMarker() { // the ID of a lifecycle rule's marker is backdated
 		row["last_modified"] = id.ISO()
 	}
-	row["name"], row["is_latest"] = l.path.Object, latest
+	row["name"], row["is_latest"] = l.key, latest
 	row["version_id"], row["stored_id"] = id.Internal(), id.Internal()
 	l.out = append(l.out, row)
 }

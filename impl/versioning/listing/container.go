@@ -1,4 +1,4 @@
-package versioning
+package listing
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/swift"
+	"apus/impl/swift/effect"
 	"apus/impl/swift/objectlock"
 	"apus/impl/swift/versioned"
 	"apus/impl/web"
@@ -20,9 +21,11 @@ import (
 // linkKey is the listing key under which the symlink filter reports a link's target.
 const linkKey = "symlink_path"
 
-// listing shows links to versions as the objects that they represent. With ?versions it also
-// lists the versions.
-func (f *filter) listing(ctx context.Context, req *web.Request, resp *web.Response, path swift.Path, hidden string) *web.Response {
+// Container rewrites resp, the successful response to the GET of a bucket. It shows links to versions as the objects
+// that they represent. With ?versions it also lists the versions, which are in the container hidden.
+func (l *Lister) Container(
+	ctx context.Context, req *web.Request, resp *web.Response, path swift.Path, hidden string, reader KeyReader,
+) *web.Response {
 	text, err := resp.ReadAll(maxListing)
 	if err != nil {
 		return web.FromError(swift.E("versioning.listing", path.String(), swift.Unavailable, err))
@@ -35,8 +38,9 @@ func (f *filter) listing(ctx context.Context, req *web.Request, resp *web.Respon
 	if !ok {
 		return replaceBody(resp, text)
 	}
+	r := &request{Lister: l, req: req, path: path, hidden: hidden, reader: reader}
 	if all && req.Meta.S3Versioning {
-		items, errResp := f.listForS3(ctx, req, path, hidden, resp.Header.Get(objectlock.BucketHeader) != "", items)
+		items, errResp := r.listForS3(ctx, resp.Header.Get(objectlock.BucketHeader) != "", items)
 		if errResp != nil {
 			return errResp
 		}
@@ -44,7 +48,7 @@ func (f *filter) listing(ctx context.Context, req *web.Request, resp *web.Respon
 		return replaceBody(resp, encodeListing(items))
 	}
 	if all {
-		return f.listVersions(ctx, req, resp, path, page{items: items, hidden: hidden})
+		return r.listVersions(ctx, resp, page{items: items, hidden: hidden})
 	}
 	for _, e := range items {
 		name, account := showLink(e, hidden)
@@ -60,11 +64,11 @@ func (f *filter) listing(ctx context.Context, req *web.Request, resp *web.Respon
 }
 
 // linkTarget returns the name and account of the version that an entry links to; empty if it does not.
-func linkTarget(e entry, hidden string) (name, account string) {
-	if _, sized := e["symlink_bytes"].(json.Number); !sized || e.text("symlink_etag") == "" {
+func linkTarget(e Entry, hidden string) (name, account string) {
+	if _, sized := e["symlink_bytes"].(json.Number); !sized || e.Text("symlink_etag") == "" {
 		return "", ""
 	}
-	_, rest, _ := strings.Cut(strings.TrimPrefix(swift.Unquote(e.text("symlink_path")), "/"), "/")
+	_, rest, _ := strings.Cut(strings.TrimPrefix(swift.Unquote(e.Text("symlink_path")), "/"), "/")
 	p, err := swift.ParsePath("/" + rest)
 	if err != nil || hidden == "" || p.Container != hidden {
 		return "", ""
@@ -73,12 +77,12 @@ func linkTarget(e entry, hidden string) (name, account string) {
 }
 
 // showLink gives an entry the size and ETag of the version that it links to, and returns its linkTarget.
-func showLink(e entry, hidden string) (name, account string) {
+func showLink(e Entry, hidden string) (name, account string) {
 	if name, account = linkTarget(e, hidden); name == "" {
 		return "", ""
 	}
-	etag, size := e.text("symlink_etag"), e["symlink_bytes"]
-	if _, params, ok := strings.Cut(e.text("hash"), ";"); ok {
+	etag, size := e.Text("symlink_etag"), e["symlink_bytes"]
+	if _, params, ok := strings.Cut(e.Text("hash"), ";"); ok {
 		etag += ";" + params
 	}
 	e["hash"], e["bytes"], e["version_symlink"] = etag, size, true
@@ -89,8 +93,8 @@ func showLink(e entry, hidden string) (name, account string) {
 
 // page is one page of a version listing under construction.
 type page struct {
-	items   []entry             // entries of the client's container
-	current map[string]entry    // the items that are links, by version name
+	items   []Entry             // entries of the client's container
+	current map[string]Entry    // the items that are links, by version name
 	hidden  string              // the versions container
 	views   map[string]*keyView // of the objects that have versions on the page
 	// older is the object named by marker and version_marker. The page shows only its versions
@@ -102,7 +106,8 @@ type page struct {
 }
 
 // listVersions serves ?versions, which is available only as JSON.
-func (f *filter) listVersions(ctx context.Context, req *web.Request, resp *web.Response, path swift.Path, p page) *web.Response {
+func (r *request) listVersions(ctx context.Context, resp *web.Response, p page) *web.Response {
+	req, path := r.req, r.path
 	if mime, err := web.Acceptable(req.Header.Get("Accept"), "application/json"); err != nil || mime == "" {
 		return web.NewResponse(http.StatusNotAcceptable)
 	}
@@ -112,14 +117,14 @@ func (f *filter) listVersions(ctx context.Context, req *web.Request, resp *web.R
 		return web.Escaped(http.StatusBadRequest, problem)
 	}
 	p.older = older
-	var versions []entry
+	var versions []Entry
 	// Check the cached info first: the versions container is often missing, and listing a
 	// missing container queries every node.
-	if p.hidden != "" && (info.RequiresMajority(req) || info.Container(ctx, f.next, req, path.Account, p.hidden).Status != http.StatusNotFound) {
-		sub := f.mover.Request(req, http.MethodGet, "v1", swift.Path{Account: path.Account, Container: p.hidden})
+	if p.hidden != "" && (info.RequiresMajority(req) || info.Container(ctx, r.Next, req, path.Account, p.hidden).Status != http.StatusNotFound) {
+		sub := r.Mover.Request(req, http.MethodGet, "v1", swift.Path{Account: path.Account, Container: p.hidden})
 		sub.SetQuery(q)
 		info.InheritMajority(sub, req)
-		found := f.next.Serve(ctx, sub)
+		found := r.Next.Serve(ctx, sub)
 		switch {
 		case found.Status == http.StatusNotFound:
 			found.Discard()
@@ -134,12 +139,11 @@ func (f *filter) listVersions(ctx context.Context, req *web.Request, resp *web.R
 			p.prefix = clientQuery.Get("prefix")
 		}
 	}
-	reverse, limit := config.Truth(clientQuery.Get("reverse")), parseLimit(clientQuery.Get("limit"), f.limits.ContainerListingLimit)
+	reverse, limit := config.Truth(clientQuery.Get("reverse")), parseLimit(clientQuery.Get("limit"), r.Limits.ContainerListingLimit)
 	keys := summarize(p.items, versions, p.hidden)
 	markIncomplete(keys, clientQuery, reverse && len(versions) == limit)
 	var errResp *web.Response
-	bucket := &objectRequest{filter: f, req: req, version: "v1", path: path, hidden: p.hidden}
-	if p.views, errResp = bucket.viewKeys(ctx, p.within(keys, reverse, limit)); errResp != nil {
+	if p.views, errResp = r.viewKeys(ctx, p.within(keys, reverse, limit)); errResp != nil {
 		return errResp
 	}
 	items := sortAndLimit(p.merge(versions, reverse), reverse, limit)
@@ -194,13 +198,13 @@ func (p *page) within(keys []keyRows, reverse bool, limit int) []keyRows {
 	if len(p.items) < max(limit, 1) {
 		return keys
 	}
-	last := p.items[len(p.items)-1].key()
+	last := p.items[len(p.items)-1].Key()
 	return slices.DeleteFunc(keys, func(k keyRows) bool { return k.key != last && (k.key > last) != reverse })
 }
 
 // outdated reports whether an item is not what the view of its object shows.
-func (p *page) outdated(item entry) bool {
-	v, listed := p.views[item.key()], currentOfRow(item, p.hidden)
+func (p *page) outdated(item Entry) bool {
+	v, listed := p.views[item.Key()], currentOfRow(item, p.hidden)
 	if v == nil || listed.Plain {
 		return v != nil && !v.shown.Plain
 	}
@@ -209,20 +213,20 @@ func (p *page) outdated(item entry) bool {
 
 // merge returns all entries of the page, unsorted: unversioned objects, versions,
 // subdirectories, and links whose versions were not listed, most likely because they are new.
-func (p *page) merge(versions []entry, reverse bool) []entry {
-	var out, dirs []entry
+func (p *page) merge(versions []Entry, reverse bool) []Entry {
+	var out, dirs []Entry
 	seen := map[string]bool{}
-	p.current = map[string]entry{}
+	p.current = map[string]Entry{}
 	addDir := func(name string) {
 		if !seen[name] {
 			seen[name] = true
-			dirs = append(dirs, entry{"subdir": name})
+			dirs = append(dirs, Entry{"subdir": name})
 		}
 	}
 	for _, e := range p.items {
 		switch version, _ := linkTarget(e, p.hidden); {
 		case e["name"] == nil:
-			addDir(e.text("subdir"))
+			addDir(e.Text("subdir"))
 		case p.outdated(e):
 		case version == "":
 			e["version_id"], e["is_latest"] = versioned.NullID, true
@@ -237,7 +241,7 @@ func (p *page) merge(versions []entry, reverse bool) []entry {
 	for _, e := range versions {
 		name, isObject := e["name"].(string)
 		if !isObject {
-			dir, _, _ := strings.Cut(strings.TrimPrefix(e.text("subdir"), swift.Reserved), swift.Reserved)
+			dir, _, _ := strings.Cut(strings.TrimPrefix(e.Text("subdir"), swift.Reserved), swift.Reserved)
 			addDir(dir)
 			continue
 		}
@@ -245,9 +249,9 @@ func (p *page) merge(versions []entry, reverse bool) []entry {
 		if p.views[object] == nil {
 			continue
 		}
-		e["is_latest"] = p.views[object].latest(id, isMarkerType(e.text("content_type"))) || deleted[object] == name
+		e["is_latest"] = p.views[object].latest(id, e.IsMarker()) || deleted[object] == name
 		e["name"], e["version_id"] = object, id.Internal()
-		e.takeNull(id.Internal())
+		e.TakeNull(id.Internal())
 		listed[name] = true
 		out = append(out, e)
 	}
@@ -256,13 +260,13 @@ func (p *page) merge(versions []entry, reverse bool) []entry {
 
 // latestDeleteMarkers returns the name of the newest delete marker of each object that does
 // not currently exist.
-func (p *page) latestDeleteMarkers(versions []entry, reverse bool) map[string]string {
+func (p *page) latestDeleteMarkers(versions []Entry, reverse bool) map[string]string {
 	newest := map[string]string{}
 	for _, e := range versions {
-		name := e.text("name")
+		name := e.Text("name")
 		object, id, _ := versioned.ParseName(name)
 		v := p.views[object]
-		if v == nil || !v.shown.Absent() || !isMarkerType(e.text("content_type")) {
+		if v == nil || !v.shown.Absent() || !e.IsMarker() {
 			continue
 		}
 		if v.pending(id) || v.deleted(id) || object == p.older && !reverse {
@@ -277,18 +281,35 @@ func (p *page) latestDeleteMarkers(versions []entry, reverse bool) map[string]st
 
 // unlisted returns the current versions that match the listing but are known only from their
 // links.
-func (p *page) unlisted(listed map[string]bool) []entry {
-	var out []entry
+func (p *page) unlisted(listed map[string]bool) []Entry {
+	var out []Entry
 	for _, name := range slices.Sorted(maps.Keys(p.current)) {
 		e := p.current[name]
 		object, id, ok := versioned.ParseName(name)
 		if !ok || listed[name] || !strings.HasPrefix(object, p.prefix) {
 			continue
 		}
-		out = append(out, entry{
+		out = append(out, Entry{
 			"name": object, "is_latest": true, "version_id": id.Internal(), "content_type": e["content_type"],
 			"bytes": e["bytes"], "hash": e["hash"], "last_modified": e["last_modified"],
 		})
 	}
 	return out
+}
+
+// DeclareEffects declares the effects of a container's GET with the parameter versions.
+func DeclareEffects(req *web.Request) {
+	req.Declared = req.Effects()
+	if req.Query().Has("path") { // it selects the current objects, but the prefix selects the versions
+		byPrefix, query := *req, maps.Clone(req.Query())
+		query.Del("path")
+		byPrefix.SetQuery(query)
+		byPrefix.Declared = nil
+		req.Declared = append(req.Declared, byPrefix.Effects()...)
+	}
+	for i, e := range req.Declared {
+		if e.Kind == effect.List && e.Action == "" {
+			req.Declared[i].Action = "ListBucketVersions"
+		}
+	}
 }

@@ -1,4 +1,4 @@
-package versioning
+package listing
 
 import (
 	"time"
@@ -7,10 +7,7 @@ import (
 	"apus/impl/swift/versioned"
 )
 
-// Clients delete the versions that a listing calls noncurrent, so it must not say that of one that is current or about to be.
-// A listing reads the bucket first and the versions container second, and a write changes them one after the other.
-// Where the rows of a key agree, they decide which version is the latest. Where they do not, the key itself does.
-// This file has the rules, and latest_read.go the reads.
+// This file decides which version of a key is listed as the latest. latest_read.go makes the reads that this needs.
 
 const (
 	// maxUploadTime is the default of the object servers' max_upload_time. A version ID is the time at which its upload began.
@@ -129,9 +126,9 @@ func (v *keyView) latest(id swift.Timestamp, marker bool) bool {
 }
 
 // currentOfRow interprets a row of the bucket, which showLink has not changed yet. hidden is the versions container.
-func currentOfRow(row entry, hidden string) versioned.Current {
+func currentOfRow(row Entry, hidden string) versioned.Current {
 	cur := versioned.Current{Plain: true}
-	if t, err := time.Parse("2006-01-02T15:04:05", row.text("last_modified")); err == nil {
+	if t, err := time.Parse("2006-01-02T15:04:05", row.Text("last_modified")); err == nil {
 		cur.ID, cur.Modified = swift.TimestampOf(t), swift.TimestampOf(t)
 	}
 	name, _ := linkTarget(row, hidden)
@@ -143,13 +140,13 @@ func currentOfRow(row entry, hidden string) versioned.Current {
 }
 
 // summarize returns the keys that have rows in versions. names are the bucket's rows for at least those keys.
-func summarize(names, versions []entry, hidden string) (keys []keyRows) {
-	rows := make(map[string]entry, len(names))
+func summarize(names, versions []Entry, hidden string) (keys []keyRows) {
+	rows := make(map[string]Entry, len(names))
 	for _, row := range names {
-		rows[row.text("name")] = row
+		rows[row.Text("name")] = row
 	}
 	for _, row := range versions {
-		key, id, ok := versioned.ParseName(row.text("name"))
+		key, id, ok := versioned.ParseName(row.Text("name"))
 		if !ok {
 			continue
 		}
@@ -159,7 +156,7 @@ func summarize(names, versions []entry, hidden string) (keys []keyRows) {
 			}
 		}
 		if k := &keys[len(keys)-1]; id.After(k.top) { // the listing may be reversed
-			k.top, k.topIsMarker = id, isMarkerType(row.text("content_type"))
+			k.top, k.topIsMarker = id, row.IsMarker()
 		}
 	}
 	return keys

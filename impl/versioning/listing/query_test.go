@@ -1,4 +1,4 @@
-package versioning
+package listing
 
 import (
 	"net/url"
