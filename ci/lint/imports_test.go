@@ -12,7 +12,7 @@ import (
 var layers = []string{
 	"assert", "perturb", "swift", "rare", "event", "lib", "host", "ring", "policy", "config", "web", "telemetry", "s3", "client", "queue",
 	"storage", "db", "multipart", "object", "account", "container", "proxy",
-	"middleware/.", "access", "iam", "bucket", "versioning", "journal", "notify", "replicate", "s3api", "middleware",
+	"middleware/.", "access", "iam", "versioning", "bucket", "journal", "notify", "replicate", "s3api", "middleware",
 	"daemon", "cluster", "tools", "console", "group",
 }
 
@@ -56,12 +56,13 @@ var allowedInTests = []importRule{
 	{"impl", "impl/daemon", "tests run complete daemons"},
 	{"impl", "impl/tools", "tests generate clusters and check them with the operator's tools"},
 	{"impl/proxy", "impl/middleware/.", "tests build the proxy as a pipeline does, but without filters"},
-	{"impl/proxy", "impl/versioning", "this filter and the proxy delete a bucket together"},
+	{"impl/proxy", "impl/bucket", "this filter and the proxy delete a bucket together"},
 	{"impl/proxy", "impl/middleware/symlink", "the versioning filter needs it"},
 	{"impl/s3/payload", "impl/middleware/.", "bodies are tested through the proxy that stores them"},
 	{"impl/s3/payload", "impl/proxy", "bodies are tested through the proxy that stores them"},
 	{"impl/s3api", "impl/middleware", "the S3 API is tested in complete pipelines"},
 	{"impl/versioning", "impl/middleware", "versioning is tested with the filters around it"},
+	{"impl/bucket", "impl/middleware", "buckets are tested with the filters around them"},
 	{"impl/db/replicator", "impl/account", "the replicator is tested against real servers"},
 	{"impl/db/replicator", "impl/container", "the replicator is tested against real servers"},
 }

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"apus/impl/bucket"
 	"apus/impl/client/internalclient"
 	"apus/impl/multipart/collector"
 	"apus/impl/object/expirer"
@@ -65,7 +66,8 @@ func buildObjectExpirer(p *buildEnv) (worker, error) {
 	}
 	store, cfg := collector.NewStore(client, p.host.Clock, p.swift.Policies), collector.ReadConfig(p.own)
 	cfg.InUse = p.uploadInUse
-	passes := concurrent{x, versioning.NewCollector(p.host, p.swift, store.Proxy, p.own)}
+	buckets := bucket.NewApplier(store.Proxy, p.swift, p.host.Clock)
+	passes := concurrent{x, versioning.NewCollector(p.host, p.swift, store.Proxy, buckets, p.own)}
 	if !x.Dequeues() {
 		return withProxy{background{x}, proxy}, nil
 	} else if cfg.Interval > 0 {

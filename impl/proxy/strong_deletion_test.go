@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/bucket"
 	"apus/impl/client/info"
 	"apus/impl/db/merge"
 	"apus/impl/host/real"
@@ -20,7 +21,6 @@ import (
 	"apus/impl/middleware/filtertest"
 	"apus/impl/middleware/symlink"
 	"apus/impl/swift"
-	"apus/impl/versioning"
 	"apus/impl/web"
 )
 
@@ -34,7 +34,7 @@ func (a *aio) versioningProxy(t testing.TB, alive func() bool) versioningProxy {
 	h, sw := real.New("test", slog.New(slog.DiscardHandler)), strongScheme.swiftConf(t)
 	links, _ := filtertest.Filter(t, symlink.New, h, "", nil)
 	next, common := links(a.proxy), &info.Common{Policies: sw.Policies}
-	filter := versioning.New(&middleware.Env{Host: h, Swift: sw})(web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+	filter := bucket.NewWithVersioning(&middleware.Env{Host: h, Swift: sw})(web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 		if alive != nil && !alive() {
 			return web.NewResponse(http.StatusServiceUnavailable)
 		}
@@ -166,7 +166,7 @@ func TestUploadThatWasCheckedAgainstEarlierBucket(t *testing.T) {
 	t.Parallel()
 	a, sw := strongScheme.start(t), strongScheme.swiftConf(t)
 	other := a.versioningProxy(t, nil)
-	filter := versioning.New(&middleware.Env{Host: real.New("test", slog.New(slog.DiscardHandler)), Swift: sw})(a.proxy)
+	filter := bucket.NewWithVersioning(&middleware.Env{Host: real.New("test", slog.New(slog.DiscardHandler)), Swift: sw})(a.proxy)
 	require.Equal(t, 201, other("PUT", "/c", ""))
 	for _, want := range []int{503, 201} {
 		req := filtertest.Request("PUT", "/v1/AUTH_test/c/o", "Content-Length", "0")

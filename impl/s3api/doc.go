@@ -30,7 +30,7 @@
 // # Limits of overlapping requests
 //
 // The creation of a bucket has no single commit point. Nor have its deletion and changes of its settings,
-// except in a strong policy (package record, and ordered_settings.go). That leaves these
+// except in a strong policy (package bucket, and ordered_settings.go). That leaves these
 // interleavings. docs/known-issues.md summarizes them for users.
 //
 //   - Container servers keep the reservation of a CreateBucket in memory for 5 seconds. A request

@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"apus/impl/access"
+	"apus/impl/bucket"
 	"apus/impl/client/info"
 	"apus/impl/host"
 	"apus/impl/s3/replication"
 	"apus/impl/s3/s3err"
 	"apus/impl/swift"
-	"apus/impl/versioning"
 	"apus/impl/web"
 )
 
@@ -46,7 +46,7 @@ func changesInterdependent(h http.Header) bool {
 	return false
 }
 
-// basisOf returns the value of versioning.SettingsHeader for a change that is derived from the settings of a bucket, or nil if it needs none.
+// basisOf returns the value of bucket.SettingsHeader for a change that is derived from the settings of a bucket, or nil if it needs none.
 func basisOf(req *web.Request, bucket *info.ContainerInfo) []string {
 	if !info.Strong(req, bucket) {
 		return nil
@@ -58,7 +58,7 @@ func basisOf(req *web.Request, bucket *info.ContainerInfo) []string {
 func (c *call) orderChange(r *web.Request, path swift.Path) {
 	toBucket := r.Method == http.MethodPost && path.IsContainer() && path.Container == c.bucket
 	if c.basis != nil && toBucket && changesInterdependent(r.Header) {
-		r.Header[versioning.SettingsHeader] = c.basis
+		r.Header[bucket.SettingsHeader] = c.basis
 	}
 }
 
@@ -86,12 +86,12 @@ func (h *handlers) run(op operation) (*web.Response, error) {
 func (f *filter) writeNativeSettings(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	for attempt := 1; ; attempt++ {
 		if f.policies.HasStrong() && changesInterdependent(req.Header) {
-			bucket := info.RefreshContainer(ctx, f.next, req, path.Account, path.Container)
-			if bucket.Status >= http.StatusInternalServerError { // the change would not be ordered with the others
+			settings := info.RefreshContainer(ctx, f.next, req, path.Account, path.Container)
+			if settings.Status >= http.StatusInternalServerError { // the change would not be ordered with the others
 				return web.NewResponse(http.StatusServiceUnavailable)
 			}
-			if basis := basisOf(req, bucket); basis != nil {
-				req.Header[versioning.SettingsHeader] = basis
+			if basis := basisOf(req, settings); basis != nil {
+				req.Header[bucket.SettingsHeader] = basis
 			}
 		}
 		if denial := f.denyNativePublicACL(ctx, req, path); denial != nil {
@@ -102,7 +102,7 @@ func (f *filter) writeNativeSettings(ctx context.Context, req *web.Request, path
 		}
 		f.noteSwiftWriters(ctx, req, path)
 		resp := f.next.Serve(ctx, req)
-		if delete(req.Header, versioning.SettingsHeader); resp.Header[versioning.SettingsHeader] == nil || attempt == maxSettingsAttempts {
+		if delete(req.Header, bucket.SettingsHeader); resp.Header[bucket.SettingsHeader] == nil || attempt == maxSettingsAttempts {
 			return resp
 		}
 		resp.Discard()

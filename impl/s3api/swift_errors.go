@@ -6,13 +6,13 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/bucket"
 	"apus/impl/client/info"
 	"apus/impl/journal"
 	"apus/impl/lib/quorum"
 	"apus/impl/s3/s3err"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
-	"apus/impl/versioning"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -48,7 +48,7 @@ func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Respons
 	if err := objectlock.Refusal(resp.Header); err != nil {
 		return lockError(err)
 	}
-	if resp.Header[versioning.SettingsHeader] != nil {
+	if resp.Header[bucket.SettingsHeader] != nil {
 		return s3err.OperationAborted.WithReason(settingsChanged)
 	}
 	if resp.Header[quorum.RefusedHeader] != nil {

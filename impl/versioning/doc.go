@@ -19,8 +19,7 @@
 // If both c and its versions container are in a strongly consistent policy, every write commits in the key's
 // record (strong*.go). Package decision has the rules, and package record the protocol and its storage format.
 // [Collector] cleans up after it. With versioning suspended, the staged version is copied to the
-// plain object. c has the sysmeta Versions-Pending while versioning is being enabled. The deletion of any
-// strongly consistent container commits in a record too (strong_deletion.go, strong_fence.go).
+// plain object.
 //
 //   - A write can get 503 if versioning is first enabled during it, and an upload also if the bucket's
 //     Object Lock changes.

@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"apus/impl/client/info"
-	"apus/impl/swift"
 	"apus/impl/swift/effect"
 	"apus/impl/swift/versioned"
 	"apus/impl/web"
@@ -57,19 +56,10 @@ func (o *objectRequest) mayBeLinked(ctx context.Context) bool {
 	return errResp != nil || cur.Linked
 }
 
-// ownRequest returns a sub-request for a record, or for a step of a bucket's record. It needs no permit, because any request, even a read,
-// may have to finish or undo the write of another client.
-func (o *objectRequest) ownRequest(method string, p swift.Path) *web.Request {
-	req := o.req.PreAuthorized(method, "", source)
-	req.SetSwift("v1", p)
-	req.Header.Set(swift.BackendAllowReservedNames, "true")
-	return req
-}
-
 // forRepair returns a request that finishes the write of another client, and so needs no permit.
 func (o *objectRequest) forRepair() *objectRequest {
 	repair := *o
-	repair.req = o.req.PreAuthorized(o.req.Method, o.req.Path, source)
+	repair.req = o.req.PreAuthorized(o.req.Method, o.req.Path, Source)
 	repair.req.Header = o.req.Header
 	return &repair
 }

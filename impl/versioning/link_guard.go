@@ -45,7 +45,7 @@ func (g linkGuard) check(ctx context.Context, client web.Request, symlink http.H
 	if !permit.Guards(key) {
 		return nil
 	}
-	o := (&filter{next: g.next, mover: g.mover}).assumeVersioned(&client, apiVersion, path)
+	o := (&Filter{next: g.next, mover: g.mover}).assumeVersioned(&client, apiVersion, path)
 	id, isLink := o.versionOfTarget(symlink.Get(linkmeta.TargetHeader))
 	if !isLink {
 		return nil

@@ -196,7 +196,7 @@ func (o *objectRequest) readArchivedNull(ctx context.Context) *web.Response {
 // searchNull reads the null version. It also returns the write time of the current object or
 // tombstone that it found.
 func (o *objectRequest) searchNull(ctx context.Context) (*web.Response, swift.Timestamp) {
-	probe := o.req.Sub(http.MethodHead, o.req.Path, source) // with the client's permissions, but without its conditions
+	probe := o.req.Sub(http.MethodHead, o.req.Path, Source) // with the client's permissions, but without its conditions
 	probe.RawQuery = "symlink=get"
 	info.InheritMajority(probe, o.req)
 	resp := o.next.Serve(ctx, probe)

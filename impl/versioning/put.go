@@ -238,7 +238,7 @@ func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
 	}
 	h.Del("Transfer-Encoding")
 	h.Del("Expect")
-	req.Method, req.Body, req.ContentLength, req.Phases, req.Source = http.MethodPut, http.NoBody, 0, nil, source
+	req.Method, req.Body, req.ContentLength, req.Phases, req.Source = http.MethodPut, http.NoBody, 0, nil, Source
 	req.Footers = nil // they describe the version's body
 
 	static := archive.IsStaticSymlink(h) // the symlink filter verifies it again, through the version
@@ -299,7 +299,7 @@ func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
 	switch {
 	case o.conditional() && !resp.OK(), lost && o.s3() && hasTimestamp:
 		return o.rollBackVersion(ctx, id, resp)
-	case resp.Status == http.StatusNotFound && o.bucketDeleted(ctx, o.req, o.path): // the marker would outlive it
+	case resp.Status == http.StatusNotFound && o.BucketDeleted(ctx, o.req, o.path): // the marker would outlive it
 		return o.rollBackVersion(ctx, id, resp)
 	case lost && o.s3() && !hasTimestamp:
 		resp.Discard()

@@ -13,7 +13,7 @@ import (
 
 // serveUnversioned passes on a request for a container that is not known to be versioned. The container's
 // replica may be stale, so a response that comes from a version or from its link still gets its id.
-func (f *filter) serveUnversioned(ctx context.Context, req *web.Request, version string, path swift.Path) *web.Response {
+func (f *Filter) serveUnversioned(ctx context.Context, req *web.Request, version string, path swift.Path) *web.Response {
 	resp := f.next.Serve(ctx, req)
 	location, target := resp.Header.Get("Content-Location"), resp.Header.Get(linkmeta.TargetHeader)
 	if location == "" && target == "" {
@@ -33,9 +33,9 @@ func (f *filter) serveUnversioned(ctx context.Context, req *web.Request, version
 }
 
 // assumeVersioned returns a request for which the container counts as versioned, whatever its settings say.
-func (f *filter) assumeVersioned(req *web.Request, version string, path swift.Path) *objectRequest {
+func (f *Filter) assumeVersioned(req *web.Request, version string, path swift.Path) *objectRequest {
 	hidden, _ := versioned.Container(path.Container)
-	return &objectRequest{filter: f, req: req, version: version, path: path, hidden: hidden}
+	return &objectRequest{Filter: f, req: req, version: version, path: path, hidden: hidden}
 }
 
 // addVersionHeaders sets the version id on a response and replaces reserved names in its

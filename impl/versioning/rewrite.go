@@ -26,8 +26,10 @@ func RewriteTimestamp(data swift.Timestamp, now time.Time) swift.Timestamp {
 	return data.Rewritten(now, rand.Uint64())
 }
 
-// rewrites reports whether a request asks for a rewrite. A client of the Swift API cannot.
-func rewrites(req *web.Request) bool { return req.Method == web.MethodRewrite && req.Meta.S3Versioning }
+// IsRewrite reports whether a request asks for a rewrite. A client of the Swift API cannot.
+func IsRewrite(req *web.Request) bool {
+	return req.Method == web.MethodRewrite && req.Meta.S3Versioning
+}
 
 // rewrite serves web.MethodRewrite. It returns 503 if the version is no longer the one that the caller has read.
 func (o *objectRequest) rewrite(ctx context.Context, id swift.Timestamp) *web.Response {

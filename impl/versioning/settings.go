@@ -14,13 +14,13 @@ import (
 	"apus/impl/web"
 )
 
-// settings returns the container info that determines how an object request is handled. A PUT
+// Settings returns the container info that determines how an object request is handled. A PUT
 // or DELETE must not replace an object because a stale replica reports that versioning is off.
 // For those methods the info therefore has status 503, unless a majority confirms that
 // versioning is off or another check shows that no version can be lost.
-func (f *filter) settings(ctx context.Context, req *web.Request, path swift.Path) *info.ContainerInfo {
+func (f *Filter) Settings(ctx context.Context, req *web.Request, path swift.Path) *info.ContainerInfo {
 	containerInfo := info.Container(ctx, f.next, req, path.Account, path.Container)
-	writes := req.Method == http.MethodPut || req.Method == http.MethodDelete || rewrites(req)
+	writes := req.Method == http.MethodPut || req.Method == http.MethodDelete || IsRewrite(req)
 	if !writes || !containerInfo.Unconfirmed || !containerInfo.OK() || config.Truth(containerInfo.Sysmeta["versions-enabled"]) {
 		return containerInfo
 	}
@@ -39,7 +39,7 @@ func (f *filter) settings(ctx context.Context, req *web.Request, path swift.Path
 
 // neverVersioned reports whether the versions container, which is created before versioning is enabled,
 // is known not to exist: by at least half of its own primaries or, failing that, a majority of the account's.
-func (f *filter) neverVersioned(ctx context.Context, req *web.Request, path swift.Path) bool {
+func (f *Filter) neverVersioned(ctx context.Context, req *web.Request, path swift.Path) bool {
 	hidden, ok := versioned.Container(path.Container)
 	if !ok {
 		return true
@@ -59,13 +59,13 @@ func (f *filter) neverVersioned(ctx context.Context, req *web.Request, path swif
 // createsPlainObject reports whether the request is a PUT that replaces nothing, in a container for which the
 // account lists no versions container. It sends nothing to container servers: if every PUT tried those that
 // are down, it would wait for them.
-func (f *filter) createsPlainObject(ctx context.Context, req *web.Request, path swift.Path) bool {
+func (f *Filter) createsPlainObject(ctx context.Context, req *web.Request, path swift.Path) bool {
 	hidden, ok := versioned.Container(path.Container)
 	return ok && req.Method == http.MethodPut && f.isNew(ctx, req, path) && f.accountLacks(ctx, req, path.Account, hidden)
 }
 
 // accountLacks reports whether a majority listing of the account shows that it has no such container.
-func (f *filter) accountLacks(ctx context.Context, req *web.Request, account, hidden string) bool {
+func (f *Filter) accountLacks(ctx context.Context, req *web.Request, account, hidden string) bool {
 	list := f.mover.Request(req, http.MethodGet, "v1", swift.Path{Account: account})
 	list.SetQuery(url.Values{"format": {"json"}, "prefix": {hidden}, "limit": {"1"}})
 	info.RequireMajority(list)
@@ -75,28 +75,23 @@ func (f *filter) accountLacks(ctx context.Context, req *web.Request, account, hi
 }
 
 // headByHalf reports whether a versions container was found, and whether exactly half of its primaries responded.
-func (f *filter) headByHalf(ctx context.Context, req *web.Request, hidden swift.Path) (found, half bool) {
+func (f *Filter) headByHalf(ctx context.Context, req *web.Request, hidden swift.Path) (found, half bool) {
 	resp := f.next.Serve(ctx, f.mover.Request(req, http.MethodHead, "v1", hidden))
 	resp.Discard()
 	return resp.OK(), resp.Header.Get(info.HalfResponded) != ""
 }
 
-// halfMayLack reports whether half of the primaries may lack a versions container that has
-// just been created. Swift accepts writes with half of an even number of replicas. Versioning
-// must not be enabled then, because neverVersioned could later get responses from only the
-// other half.
-func (f *filter) halfMayLack(ctx context.Context, req *web.Request, hidden swift.Path) bool {
-	resp := f.next.Serve(ctx, f.mover.Request(req, http.MethodHead, "v1", hidden))
-	resp.Discard()
-	return resp.Status >= http.StatusInternalServerError || resp.Header.Get(info.HalfMayLack) != ""
-}
-
 // isNew reports whether a majority of the object's primaries have nothing that a PUT would replace.
-func (f *filter) isNew(ctx context.Context, req *web.Request, path swift.Path) bool {
+func (f *Filter) isNew(ctx context.Context, req *web.Request, path swift.Path) bool {
 	head := f.mover.Request(req, http.MethodHead, "v1", path)
 	head.RawQuery = "symlink=get"
 	info.RequireMajority(head)
 	resp := f.next.Serve(ctx, head)
 	resp.Discard()
 	return resp.Status == http.StatusNotFound
+}
+
+// BucketDeleted reports whether the request is for an S3 bucket that a majority shows not to exist.
+func (f *Filter) BucketDeleted(ctx context.Context, req *web.Request, path swift.Path) bool {
+	return req.Meta.StrictContainers && info.CurrentContainer(ctx, f.next, req, path.Account, path.Container).Status == http.StatusNotFound
 }

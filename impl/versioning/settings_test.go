@@ -2,7 +2,6 @@ package versioning_test
 
 import (
 	"context"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -45,26 +44,6 @@ func TestRequestsFailIfOnlyTheLookupOfTheContainerDoes(t *testing.T) {
 	}
 	w.do(503, "POST", "c/o", "", "X-Object-Meta-Color", "red")
 	w.do(503, "POST", "other", "", "X-Versions-Enabled", "true")
-}
-
-// The container is on a minority of nodes, which accepts the setting although the POST gets 404.
-func TestVersionsContainerOutlivesPostToMinority(t *testing.T) {
-	w := newFixture(t)
-	deletes := 0
-	w.Fail = func(req *web.Request) int {
-		if req.Method == http.MethodDelete {
-			deletes++
-		}
-		return map[string]int{http.MethodPost: 404}[req.Method]
-	}
-	w.do(404, "POST", "other", "", "X-Versions-Enabled", "true")
-	if deletes != 0 {
-		t.Error("the versions container of an existing container was deleted")
-	}
-	w.do(404, "POST", "missing", "", "X-Versions-Enabled", "true")
-	if deletes != 1 {
-		t.Error("the versions container of a missing container was not deleted")
-	}
 }
 
 // Only one replica responds. It shows no versioning, which is certainly outdated if it shows Object Lock.

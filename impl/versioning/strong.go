@@ -76,7 +76,8 @@ func (o *objectRequest) inPolicy(bucket *info.ContainerInfo, policy int) *strong
 }
 
 func (o *objectRequest) records() *record.Store {
-	return &record.Store{Proxy: o.next, Clock: o.mover.Clock, NewRequest: o.ownRequest, Intents: &o.intents}
+	newRequest := func(method string, p swift.Path) *web.Request { return o.mover.OwnRequest(o.req, method, "v1", p) }
+	return &record.Store{Proxy: o.next, Clock: o.mover.Clock, NewRequest: newRequest, Intents: o.intents}
 }
 
 // serve dispatches the request. id is its version-id, and at that as a timestamp.
@@ -88,7 +89,7 @@ func (s *strongRequest) serve(ctx context.Context, id string, at swift.Timestamp
 	case id != "" && id != versioned.NullID && at.IsZero() && method != http.MethodGet && method != http.MethodHead:
 		// No version has the ID 0, and an operation would take it for the current object.
 		return versionNotFound()
-	case rewrites(s.req):
+	case IsRewrite(s.req):
 		return s.rewrite(ctx, op)
 	case method == http.MethodPut && id == "":
 		return s.put(ctx, op)
@@ -164,7 +165,7 @@ func (s *strongRequest) decide(ctx context.Context, op decision.Op) (decision.Ou
 		now := info.Latest(ctx, s.next, s.req, s.path.Parent())
 		switch {
 		case now.Status == http.StatusNotFound:
-			return decision.Outcome{}, errNoContainer
+			return decision.Outcome{}, record.ErrNoContainer
 		case now.VersionsContainer() != s.hidden:
 			return decision.Outcome{}, errSettingsChanged
 		case op.Kind == decision.Put && now.Sysmeta[objectlock.BucketKey] != s.bucket.Sysmeta[objectlock.BucketKey]: // it lacks the default retention
@@ -212,7 +213,7 @@ func (s *strongRequest) commit(ctx context.Context, op decision.Op, verify func(
 	if err == nil && len(out.Effects) > 0 {
 		err = assert.Check(s.txn.Committed(), "a write with effects is acknowledged only after its commit", op.Kind)
 	}
-	if s.orphaned = errors.Is(err, errNoContainer); err != nil {
+	if s.orphaned = errors.Is(err, record.ErrNoContainer); err != nil {
 		return out, s.failure(ctx, err)
 	}
 	return out, s.refusal(out)
@@ -220,13 +221,13 @@ func (s *strongRequest) commit(ctx context.Context, op decision.Op, verify func(
 
 // failure returns the response for a write that may or may not have taken effect.
 func (s *strongRequest) failure(ctx context.Context, err error) *web.Response {
-	if errors.Is(err, errNoContainer) && info.CurrentContainer(ctx, s.next, s.req, s.path.Account, s.path.Container).Status == http.StatusNotFound {
+	if errors.Is(err, record.ErrNoContainer) && info.CurrentContainer(ctx, s.next, s.req, s.path.Account, s.path.Container).Status == http.StatusNotFound {
 		return web.NewResponse(http.StatusNotFound)
 	}
-	if errors.Is(err, errNoContainer) && !s.req.Meta.StrictContainers {
+	if errors.Is(err, record.ErrNoContainer) && !s.req.Meta.StrictContainers {
 		return missingVersionsContainer()
 	}
-	if isFull(err) && !s.txn.MayCommit() {
+	if record.IsFull(err) && !s.txn.MayCommit() {
 		return web.NewResponse(http.StatusInsufficientStorage)
 	}
 	if ctx.Err() == nil {

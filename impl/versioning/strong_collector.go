@@ -9,6 +9,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/host"
+	"apus/impl/lib/groupcommit"
 	"apus/impl/lib/panics"
 	"apus/impl/policy"
 	"apus/impl/queue/rows"
@@ -19,21 +20,27 @@ import (
 	"apus/impl/web"
 )
 
-// Collector cleans up after the writes to versioned keys in strong policies. It is a pass of the object-expirer.
+// Collector cleans up after the writes to versioned keys and to buckets in strong policies.
+// It is a pass of the object-expirer.
 type Collector struct {
-	filter *filter
-	host   *host.Host
+	filter  *Filter
+	host    *host.Host
+	buckets BucketApplier
 	// interval is the time between passes, and the age at which an intent is due. Any age is safe, but a write that takes longer can get 503.
 	interval           time.Duration
 	process, processes int64
 }
 
+// BucketApplier returns the applier for the effects in the record of a bucket. Its sub-requests derive from req.
+type BucketApplier func(req *web.Request, bucket swift.Path) record.Applier
+
 // NewCollector returns a collector that works through an internal client. opts is the section of the object-expirer.
-func NewCollector(h *host.Host, sw *config.Swift, proxy web.Handler, opts *config.Section) *Collector {
+func NewCollector(h *host.Host, sw *config.Swift, proxy web.Handler, buckets BucketApplier, opts *config.Section) *Collector {
 	const most = 1 << 24
 	return &Collector{
-		filter: newFilter(proxy, sw, h.Clock), host: h, interval: max(opts.Seconds("versioning_interval", 5*time.Minute), time.Second),
-		process: opts.Int("process", 0, 0, most), processes: max(opts.Int("processes", 0, 0, most), 1),
+		filter: New(proxy, sw, h.Clock, new(groupcommit.Batcher[record.Intent])), host: h, buckets: buckets,
+		interval: max(opts.Seconds("versioning_interval", 5*time.Minute), time.Second),
+		process:  opts.Int("process", 0, 0, most), processes: max(opts.Int("processes", 0, 0, most), 1),
 	}
 }
 
@@ -52,9 +59,9 @@ func (c *Collector) Once(ctx context.Context) error {
 }
 
 // ownRequest returns the origin of the sub-requests that a daemon makes for one key or bucket.
-func (f *filter) ownRequest(p swift.Path) *objectRequest {
+func (f *Filter) ownRequest(p swift.Path) *objectRequest {
 	hidden, _ := versioned.Container(p.Container)
-	return &objectRequest{filter: f, req: web.NewRequest(http.MethodPost, "/v1"+p.String()), version: "v1", path: p, hidden: hidden}
+	return &objectRequest{Filter: f, req: web.NewRequest(http.MethodPost, "/v1"+p.String()), version: "v1", path: p, hidden: hidden}
 }
 
 func (c *Collector) pass(ctx context.Context) {
@@ -83,7 +90,7 @@ func (c *Collector) collect(ctx context.Context, i record.Intent) error {
 	o := c.filter.ownRequest(i.Path)
 	s := o.inPolicy(nil, i.Policy)
 	if !i.Path.IsObject() {
-		s.txn = o.records().Transaction(i.Subject, &bucketWriter{objectRequest: o})
+		s.txn = o.records().Transaction(i.Subject, c.buckets(o.req, i.Path))
 	}
 	s.txn.Resume(i)
 	if err := s.txn.Begin(ctx); err != nil {
@@ -116,7 +123,8 @@ func (s *strongRequest) abandon(ctx context.Context, id swift.Timestamp) error {
 
 // Finisher returns a function that applies the effects of the last write to a key, if that is versioned and in a strong policy.
 func Finisher(proxy web.Handler, policies *policy.Set, clock host.Clock) func(context.Context, swift.Path) error {
-	f := newFilter(proxy, &config.Swift{Policies: policies, Limits: swift.DefaultLimits()}, clock) // effects have been checked against the limits
+	sw := &config.Swift{Policies: policies, Limits: swift.DefaultLimits()} // effects have been checked against the limits
+	f := New(proxy, sw, clock, new(groupcommit.Batcher[record.Intent]))
 	return func(ctx context.Context, key swift.Path) error {
 		if !policies.HasStrong() {
 			return nil

@@ -20,8 +20,6 @@ import (
 
 var _ record.Applier = (*strongRequest)(nil)
 
-var errNoContainer = fmt.Errorf("%w: its container has been deleted", record.ErrVoid)
-
 // Applied implements record.Applier.
 func (s *strongRequest) Applied(ctx context.Context, e decision.Effect) (bool, error) {
 	o, err := s.load(ctx, e.Target)
@@ -122,7 +120,7 @@ func (s *strongRequest) send(ctx context.Context, req *web.Request, at swift.Tim
 	case resp.Status == http.StatusBadRequest:
 		return fmt.Errorf("%w: %w", record.ErrVoid, rows.Unexpected(req, resp))
 	case req.Header[swift.BackendUnlisted] == nil && info.CurrentContainer(ctx, s.next, s.req, path.Account, path.Container).Status == http.StatusNotFound:
-		return errNoContainer
+		return record.ErrNoContainer
 	default:
 		return rows.Unexpected(req, resp)
 	}

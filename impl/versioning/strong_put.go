@@ -107,7 +107,7 @@ func (s *strongRequest) admit(ctx context.Context, op decision.Op) (staged decis
 }
 
 // stagingID returns an ID after floor that this proxy has not used, or zero if its clock is too far behind.
-func (f *filter) stagingID(floor swift.Timestamp) swift.Timestamp {
+func (f *Filter) stagingID(floor swift.Timestamp) swift.Timestamp {
 	for {
 		now := f.mover.Now()
 		id, ok := quorum.After(floor, now)

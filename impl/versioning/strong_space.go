@@ -3,13 +3,11 @@ package versioning
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"sync"
 
 	"apus/impl/assert"
 	"apus/impl/lib/panics"
-	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/versioning/decision"
 	"apus/impl/versioning/record"
@@ -121,10 +119,4 @@ func (s *strongRequest) dropCopies() {
 		c.put.Wait()
 	}
 	s.held = nil
-}
-
-// isFull reports whether an error is the refusal of the request's own write for lack of space.
-func isFull(err error) bool {
-	var refused *rows.StatusError
-	return errors.As(err, &refused) && refused.Status == http.StatusInsufficientStorage && !errors.Is(err, record.ErrUnfinished)
 }

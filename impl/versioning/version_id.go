@@ -25,7 +25,7 @@ func (o *objectRequest) parseVersionID(ctx context.Context, id string) (swift.Ti
 	case id == "":
 	case o.req.Method == http.MethodPost:
 		return at, web.HTML(http.StatusBadRequest, "POST to a specific version is not allowed")
-	case o.hidden == "" && rewrites(o.req): // the caller has read the version with later settings
+	case o.hidden == "" && IsRewrite(o.req): // the caller has read the version with later settings
 		return at, web.NewResponse(http.StatusServiceUnavailable)
 	case o.hidden == "" && id != versioned.NullID && o.req.Method == http.MethodDelete && o.s3():
 		return at, o.deleteInUnversioned(ctx, id)

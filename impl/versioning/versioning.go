@@ -13,7 +13,6 @@ import (
 	"apus/impl/host"
 	"apus/impl/lib/groupcommit"
 	"apus/impl/lib/keylock"
-	"apus/impl/middleware"
 	"apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
@@ -26,7 +25,8 @@ import (
 )
 
 const (
-	source = "OV" // identifies sub-requests in logs
+	// Source identifies the sub-requests of object versioning in logs.
+	Source = "OV"
 
 	currentHeader = "X-Object-Current-Version-Id"
 	// FirstAttemptHeader marks a PUT whose X-Timestamp no earlier attempt has had. What is stored under that
@@ -56,7 +56,8 @@ var (
 	symlinkHeaders = [...]string{linkmeta.TargetHeader, linkmeta.AccountHeader, linkmeta.EtagHeader, linkmeta.BytesHeader}
 )
 
-type filter struct {
+// Filter serves the requests for versioned keys, and the reads of their buckets and accounts.
+type Filter struct {
 	next     web.Handler
 	mover    *archive.Mover
 	lister   *listing.Lister
@@ -65,35 +66,22 @@ type filter struct {
 	idsAhead swift.Stamps // version ids that are ahead of the clock
 	keys     keylock.Map  // keeps this proxy's commits to one record from competing
 	copies   singleflight.Group
-	intents  groupcommit.Batcher[record.Intent]
+	intents  *groupcommit.Batcher[record.Intent]
 }
 
-var _ web.Handler = (*filter)(nil)
+var _ web.Handler = (*Filter)(nil)
 
-// New builds the filter.
-func New(env *middleware.Env) web.Filter {
-	return func(next web.Handler) web.Handler {
-		f := newFilter(next, env.Swift, clockOf(env))
-		return fence{f, f}
-	}
-}
-
-func clockOf(env *middleware.Env) host.Clock {
-	if env.Host == nil {
-		return nil
-	}
-	return env.Host.Clock
-}
-
-func newFilter(next web.Handler, sw *config.Swift, clock host.Clock) *filter {
-	mover := &archive.Mover{Next: next, Source: source, MaxFileSize: sw.Limits.MaxFileSize, Reserved: true, Clock: clock}
+// New returns the filter in front of next. intents batches the intents of this proxy's records, including those of
+// package bucket.
+func New(next web.Handler, sw *config.Swift, clock host.Clock, intents *groupcommit.Batcher[record.Intent]) *Filter {
+	mover := &archive.Mover{Next: next, Source: Source, MaxFileSize: sw.Limits.MaxFileSize, Reserved: true, Clock: clock}
 	guarded := linkGuard{next, mover}
 	lister := &listing.Lister{Next: guarded, Mover: mover, Limits: &sw.Limits}
-	return &filter{next: guarded, mover: mover, lister: lister, policies: sw.Policies, limits: &sw.Limits}
+	return &Filter{next: guarded, mover: mover, lister: lister, policies: sw.Policies, limits: &sw.Limits, intents: intents}
 }
 
 // Serve handles account listings and container and object requests of the client API.
-func (f *filter) Serve(ctx context.Context, client *web.Request) *web.Response {
+func (f *Filter) Serve(ctx context.Context, client *web.Request) *web.Response {
 	version, path, ok := client.Swift()
 	if !ok || !client.ValidVersion(version) {
 		return f.next.Serve(ctx, client)
@@ -104,18 +92,18 @@ func (f *filter) Serve(ctx context.Context, client *web.Request) *web.Response {
 	case path.IsAccount():
 		return f.next.Serve(ctx, client)
 	case path.IsContainer():
-		return f.serveContainer(ctx, client, version, path)
+		return f.serveContainer(ctx, client, path)
 	}
 	return f.serveObject(ctx, client, version, path)
 }
 
 // serveObject dispatches an object request according to the container's settings.
-func (f *filter) serveObject(ctx context.Context, client *web.Request, version string, path swift.Path) *web.Response {
+func (f *Filter) serveObject(ctx context.Context, client *web.Request, version string, path swift.Path) *web.Response {
 	if key, id, ok := versioned.ParsePath(path); ok && client.Method == http.MethodPost {
 		return f.postVersion(ctx, client, version, key, id)
 	}
-	bucket := f.settings(ctx, client, path)
-	writes := client.Method == http.MethodPut || client.Method == http.MethodDelete || client.Method == http.MethodPost || rewrites(client)
+	bucket := f.Settings(ctx, client, path)
+	writes := client.Method == http.MethodPut || client.Method == http.MethodDelete || client.Method == http.MethodPost || IsRewrite(client)
 	switch {
 	case bucket.Status >= 500 && (writes || mayReadVersion(client)): // the proxy app's own lookup could succeed, and it would serve the link
 		return web.NewResponse(http.StatusServiceUnavailable)
@@ -134,7 +122,7 @@ func mayReadVersion(req *web.Request) bool {
 }
 
 // postVersion serves the POST with which a filter changes the metadata of a version.
-func (f *filter) postVersion(ctx context.Context, client *web.Request, version string, key swift.Path, id swift.Timestamp) *web.Response {
+func (f *Filter) postVersion(ctx context.Context, client *web.Request, version string, key swift.Path, id swift.Timestamp) *web.Response {
 	if !f.policies.HasStrong() || client.Header[swift.BackendAllowReservedNames] == nil {
 		return f.next.Serve(ctx, client)
 	}
@@ -153,7 +141,7 @@ func (f *filter) postVersion(ctx context.Context, client *web.Request, version s
 	return f.next.Serve(ctx, client)
 }
 
-func (f *filter) newRequest(client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *objectRequest {
+func (f *Filter) newRequest(client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *objectRequest {
 	req := *client
 	req.Header = client.Header.Clone()
 	if req.Header.Get(linkmeta.TargetHeader) == "" { // the others then mean nothing, but the link to the version would get them
@@ -161,7 +149,7 @@ func (f *filter) newRequest(client *web.Request, version string, path swift.Path
 			delete(req.Header, name)
 		}
 	}
-	o := &objectRequest{filter: f, req: &req, version: version, path: path, hidden: bucket.VersionsContainer()}
+	o := &objectRequest{Filter: f, req: &req, version: version, path: path, hidden: bucket.VersionsContainer()}
 	if p := f.policies.ByIndex(bucket.PolicyIndex); p != nil {
 		o.coded = p.EC != nil
 	}
@@ -175,9 +163,9 @@ func enabled(bucket *info.ContainerInfo) bool {
 }
 
 // serveKey chooses the protocol for a request: none, the record of a strong policy, or the steps of an eventual one.
-func (f *filter) serveKey(ctx context.Context, client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *web.Response {
+func (f *Filter) serveKey(ctx context.Context, client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *web.Response {
 	id := client.Query().Get("version-id")
-	if id == "" && bucket.VersionsContainer() == "" && !rewrites(client) {
+	if id == "" && bucket.VersionsContainer() == "" && !IsRewrite(client) {
 		return f.serveUnversioned(ctx, client, version, path)
 	}
 	o := f.newRequest(client, version, path, bucket)
@@ -195,7 +183,7 @@ func (f *filter) serveKey(ctx context.Context, client *web.Request, version stri
 		return errResp
 	case s != nil:
 		return s.serve(ctx, id, at)
-	case rewrites(client):
+	case IsRewrite(client):
 		return o.rewrite(ctx, at)
 	case id != "":
 		return o.serveVersionID(ctx, id, at, enabled(bucket))
@@ -228,7 +216,7 @@ func (o *objectRequest) serveCurrent(ctx context.Context, client *web.Request, b
 // objectRequest is a client's request for an object in a container that is or was versioned.
 // The header of req is a private copy.
 type objectRequest struct {
-	*filter
+	*Filter
 	req     *web.Request
 	version string // of the API
 	path    swift.Path

@@ -1,7 +1,6 @@
 package versioning_test
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,8 +30,6 @@ type fixture struct {
 	*archivetest.Store
 	t *testing.T
 	h web.Handler
-
-	policies *policy.Set // nil for the default
 }
 
 // newFixture returns a fixture and enables body tracking.
@@ -56,7 +53,7 @@ func (w *fixture) build(clock *filtertest.Clock, store web.Handler) {
 	w.t.Helper()
 	limits := swift.DefaultLimits()
 	env := &middleware.Env{
-		Host: &host.Host{Clock: clock}, Swift: &config.Swift{Limits: limits, Policies: cmp.Or(w.policies, policy.Default())},
+		Host: &host.Host{Clock: clock}, Swift: &config.Swift{Limits: limits, Policies: policy.Default()},
 		Info: middleware.NewCapabilities(),
 	}
 	file, err := config.Parse("[filter:test]\nallow_object_versioning = true\n", "test.conf")

@@ -39,7 +39,7 @@ func generalBugs() []Mutant {
 			Scenario: "cases", Options: options("cases=requests mode=beyond consistency=eventual features=buckets,versioning"),
 			Edits: []Edit{
 				{"impl/proxy/container.go", "strict && !resp.OK() && resp.Status != http.StatusNotFound {", "strict && resp.Status < 0 {"},
-				{versioningDir + "container.go", "!req.Meta.StrictContainers && !(containerInfo.OK()", "req.Method != \"\" || !(containerInfo.OK()"},
+				{"impl/bucket/versioning.go", "!req.Meta.StrictContainers && !(containerInfo.OK()", "req.Method != \"\" || !(containerInfo.OK()"},
 			},
 		},
 		{

@@ -26,7 +26,7 @@ func strongBugs() []Mutant {
 		inCases("cases=requests mode=beyond consistency=strong policy=coded features=swift", "coded-read-serves-fragment-metadata", "a read returns a POST that only one node has, and a later one does not",
 			Edit{"impl/proxy/fragments/strong.go", "w.header = state.Header //", "w.header = w.header.Clone() //"}),
 		inCases("cases=requests mode=beyond consistency=strong features=buckets,versioning", "strong-deletion-unfenced", "a write is acknowledged after the deletion of its bucket has committed, and is then deleted with it",
-			Edit{versioningDir + "strong_fence.go", `case b.Sysmeta[fenceKey] != "":`, `case b.Sysmeta[fenceKey] == "never":`}),
+			Edit{"impl/bucket/fence.go", `case b.Sysmeta[fenceKey] != "":`, `case b.Sysmeta[fenceKey] == "never":`}),
 		inCases("mode=calm consistency=strong features=users,versioning", "strong-settings-cached", "a proxy uses the old settings of a bucket after a change was acknowledged",
 			Edit{"impl/client/info/lease.go", "e.age.Elapsed()-arrival.Elapsed(), e.renewal", "(e.age.Elapsed()-arrival.Elapsed())/100, e.renewal"}),
 		inCases("mode=calm consistency=strong features=versioning,conditions", "record-replaced-blindly", "a write to a versioned key commits although another has committed since it read the key",

@@ -1,19 +1,20 @@
 // Package versionedwrites is the versioned_writes filter, which preserves overwritten and
 // deleted objects. It chains two filters, one for each kind of versioning: first package
 // legacy (X-Versions-Location and X-History-Location), then package versioning
-// (X-Versions-Enabled). A container uses at most one kind. Package journal precedes both, because every
+// (X-Versions-Enabled), which package bucket wraps. A container uses at most one kind.
+// Package journal precedes both, because every
 // proxy has this filter, and the writes that reach it are still those of clients.
 package versionedwrites
 
 import (
 	"errors"
 
+	"apus/impl/bucket"
 	"apus/impl/config"
 	"apus/impl/journal"
 	"apus/impl/middleware"
 	"apus/impl/middleware/versionedwrites/legacy"
 	"apus/impl/swift"
-	"apus/impl/versioning"
 	"apus/impl/web"
 )
 
@@ -34,14 +35,14 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	eventsFilter, legacyFilter := journal.New(env), legacy.New(env, mode)
 	if !opts.Bool("allow_object_versioning", false) {
-		settings := versioning.NewSettings(env)
-		return func(next web.Handler) web.Handler { return eventsFilter(legacyFilter(settings(next))) }, nil
+		bucketFilter := bucket.New(env)
+		return func(next web.Handler) web.Handler { return eventsFilter(legacyFilter(bucketFilter(next))) }, nil
 	}
 	if env.Info.Public()["symlink"] == nil {
 		return nil, swift.E("versionedwrites.New", "", swift.Invalid, errors.New(
 			"allow_object_versioning needs the symlink filter after this one in the pipeline"))
 	}
 	env.Info.Register("object_versioning", map[string]any{})
-	versioningFilter := versioning.New(env)
+	versioningFilter := bucket.NewWithVersioning(env)
 	return func(next web.Handler) web.Handler { return eventsFilter(legacyFilter(versioningFilter(next))) }, nil
 }

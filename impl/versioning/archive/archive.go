@@ -48,11 +48,19 @@ func (m *Mover) Now() swift.Timestamp { return m.stamps.Next(m.Clock.Now()) }
 
 // Request returns a pre-authorized sub-request. A write must be inside the permit of req.
 func (m *Mover) Request(req *web.Request, method, version string, p swift.Path) *web.Request {
-	derive := req.PreAuthorized
-	if effect.Writes(method) {
-		derive = req.Permitted
+	if !effect.Writes(method) {
+		return m.OwnRequest(req, method, version, p)
 	}
-	sub := derive(method, "", m.Source)
+	return m.address(req.Permitted(method, "", m.Source), version, p)
+}
+
+// OwnRequest is like Request, but a write needs no permit. It is for records and their effects, because any request,
+// even a read, may have to finish or undo the write of another client.
+func (m *Mover) OwnRequest(req *web.Request, method, version string, p swift.Path) *web.Request {
+	return m.address(req.PreAuthorized(method, "", m.Source), version, p)
+}
+
+func (m *Mover) address(sub *web.Request, version string, p swift.Path) *web.Request {
 	sub.SetSwift(version, p)
 	if m.Reserved {
 		sub.Header.Set(swift.BackendAllowReservedNames, "true")

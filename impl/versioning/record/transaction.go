@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	mrand "math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +32,8 @@ var (
 	ErrFinished = errors.New("the write has been finished")
 	// ErrVoid means that the effect can never be applied, for example because its bucket is gone. The record is then deleted, or it would block the key.
 	ErrVoid = errors.New("the write cannot take effect")
+	// ErrNoContainer is an ErrVoid for an effect whose container has been deleted.
+	ErrNoContainer = fmt.Errorf("%w: its container has been deleted", ErrVoid)
 )
 
 // ErrUnfinished marks the errors that occur in applying the effects of an earlier write.
@@ -38,6 +41,12 @@ var ErrUnfinished = errors.New("cannot finish the last write")
 
 // ErrContended is returned by a transaction that has lost too many races. It has not committed.
 var ErrContended = errors.New("other writes keep committing first")
+
+// IsFull reports whether an error is the refusal of the request's own write for lack of space.
+func IsFull(err error) bool {
+	var refused *rows.StatusError
+	return errors.As(err, &refused) && refused.Status == http.StatusInsufficientStorage && !errors.Is(err, ErrUnfinished)
+}
 
 const (
 	maxAttempts = 24

@@ -1,4 +1,4 @@
-package versioning
+package bucket
 
 import (
 	"context"
@@ -13,11 +13,12 @@ import (
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/swift/versioned"
+	"apus/impl/versioning"
 	"apus/impl/versioning/decision"
 	"apus/impl/web"
 )
 
-// This file orders the writes to a strongly consistent bucket before or after its deletion. Package record has the argument.
+// This file orders the writes to a strongly consistent bucket before or after its deletion. The package comment has the argument.
 
 const (
 	fenceSysmeta = "X-Container-Sysmeta-Deletion-Pending"
@@ -196,7 +197,7 @@ func mayAddRow(req *web.Request) bool {
 	if req.Method == http.MethodDelete {
 		return req.Query().Get("version-id") == ""
 	}
-	return req.Method == http.MethodPut || req.Method == http.MethodPost || rewrites(req)
+	return req.Method == http.MethodPut || req.Method == http.MethodPost || versioning.IsRewrite(req)
 }
 
 func (f fence) mayWrite(ctx context.Context, req *web.Request) bool {

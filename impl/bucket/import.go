@@ -1,4 +1,4 @@
-package versioning
+package bucket
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/versioning"
 	"apus/impl/web"
 )
 
@@ -19,7 +20,7 @@ func isInternal(p swift.Path) bool { return strings.HasPrefix(p.Account, info.Au
 
 // guardImport returns the refusal of a request for an object, or nil.
 func (f fence) guardImport(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
-	writes := req.Method == http.MethodPut || req.Method == http.MethodPost || req.Method == http.MethodDelete || rewrites(req)
+	writes := req.Method == http.MethodPut || req.Method == http.MethodPost || req.Method == http.MethodDelete || versioning.IsRewrite(req)
 	switch _, role := objectlock.BucketOf(path.Container); {
 	case !writes, req.Header[swift.BackendPrechecked] != nil, isInternal(path):
 		return nil

@@ -1,4 +1,4 @@
-package versioning
+package bucket
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 
 	"apus/impl/client/backend"
 	"apus/impl/client/info"
-	"apus/impl/middleware"
 	"apus/impl/queue/rows"
 	"apus/impl/swift"
 	"apus/impl/swift/versioned"
@@ -18,27 +17,6 @@ import (
 	"apus/impl/versioning/record"
 	"apus/impl/web"
 )
-
-// Unversioned writes have no record, so enabling versioning must exclude them by other means. It first sets versioned.PendingSysmeta, which
-// takes until every proxy's lease on the old settings has expired. While that is set, a write trusts no lease. So once any
-// proxy has seen versioning enabled, no write can find the bucket unversioned.
-
-// announceVersioning is the first step of enabling versioning in a strong policy. The client's request, the second, clears the mark.
-func (f *filter) announceVersioning(ctx context.Context, req *web.Request, bucket *info.ContainerInfo, path swift.Path) *web.Response {
-	if !info.Strong(req, bucket) || bucket.VersionsContainer() != "" {
-		return nil
-	}
-	post := f.mover.Request(req, http.MethodPost, "v1", path)
-	post.Header.Set(versioned.PendingSysmeta, "true")
-	req.Header.Set(versioned.PendingSysmeta, "")
-	resp := f.next.Serve(ctx, post)
-	if resp.Discard(); resp.OK() || resp.Status == http.StatusNotFound { // the client's request deals with a missing container
-		return nil
-	} else if resp.Status == http.StatusInsufficientStorage {
-		return web.NewResponse(resp.Status)
-	}
-	return web.NewResponse(http.StatusServiceUnavailable)
-}
 
 // confirmVersionsContainer is the last step of enabling versioning. If a bucket of this name has been deleted since
 // the first step, the next bucket has got the setting, but the versions container has gone with the deleted one.
@@ -51,58 +29,10 @@ func (w *bucketWriter) confirmVersionsContainer(ctx context.Context) error {
 	return w.restoreVersionsContainer(ctx, now)
 }
 
-// whileUnversioned serves a write to a strongly consistent bucket that has never been versioned. It checks that again when
-// the write has been ordered and has only the end of its body to send, if any, so that it follows no versioned write. It also
-// checks after the write, which any versioned write is then sure to see.
-func (f *filter) whileUnversioned(ctx context.Context, client *web.Request, bucket swift.Path, serve func() *web.Response) *web.Response {
-	stillUnversioned := func() error {
-		now := info.Latest(ctx, f.next, client, bucket)
-		if now.Sysmeta[versioned.PendingKey] != "" {
-			now = info.RefreshContainer(ctx, f.next, client, bucket.Account, bucket.Container)
-		}
-		if now.VersionsContainer() != "" || now.Status >= http.StatusInternalServerError {
-			return errSettingsChanged
-		}
-		return nil
-	}
-	body := &web.GatedBody{Reader: client.Body, Length: client.ContentLength, Gate: stillUnversioned}
-	if client.Method == http.MethodPut && body.Length != 0 {
-		client.Body = body
-		defer func() { client.Body = body.Reader }()
-	} else {
-		client.AfterOrder = stillUnversioned
-		defer func() { client.AfterOrder = nil }()
-	}
-	resp := serve()
-	// A DELETE leaves a tombstone even if it gets 404, and a lock that has been placed meanwhile can cause a 403.
-	mayHaveRaced := resp.Status < http.StatusBadRequest || resp.Status == http.StatusNotFound || resp.Status == http.StatusPreconditionFailed ||
-		resp.Status == http.StatusForbidden && resp.Header[swift.BackendStoragePolicyIndex] != nil
-	if body.Err != nil || mayHaveRaced && stillUnversioned() != nil {
-		resp.Discard()
-		return web.Plain(http.StatusServiceUnavailable, "The versioning of the container has changed during the request. Repeat it.")
-	}
-	return resp
-}
-
 // SettingsHeader marks a container PUT or POST that a filter has derived from some settings, or that changes them. Its values are
 // their info.ContainerInfo.Digest, and the prefixes for that. In a strong policy such a write commits in the bucket's record.
 // It gets 409, with this header, if the settings have changed.
 const SettingsHeader = "X-Backend-Depends-On-Settings"
-
-// NewSettings builds the part of the filter that a pipeline without object versioning needs: it orders the changes of settings,
-// and the deletion of buckets.
-func NewSettings(env *middleware.Env) web.Filter {
-	return func(next web.Handler) web.Handler {
-		f := newFilter(next, env.Swift, clockOf(env))
-		return fence{f, web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
-			if req.Header[SettingsHeader] == nil {
-				return next.Serve(ctx, req)
-			}
-			_, path, _ := req.Swift()
-			return f.writeSettings(ctx, req, path)
-		})}
-	}
-}
 
 // writeSettings passes a container PUT or POST on, or commits it if it has SettingsHeader.
 func (f *filter) writeSettings(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
@@ -134,7 +64,7 @@ func (f *filter) writeSettings(ctx context.Context, req *web.Request, path swift
 		return refusal.response()
 	case err == nil:
 		_ = txn.Retire(ctx) // otherwise the next change applies this one again
-	case isFull(err) && !txn.MayCommit():
+	case record.IsFull(err) && !txn.MayCommit():
 		return web.NewResponse(http.StatusInsufficientStorage)
 	case !errors.Is(err, record.ErrVoid):
 		req.Meta.Log.Warn("cannot finish a change of settings", "path", path.String(), "txn", req.Meta.TxnID, "err", err)
@@ -162,7 +92,11 @@ func (r *reply) response() *web.Response {
 
 // bucketWriter applies the effects in the record of a bucket.
 type bucketWriter struct {
-	*objectRequest
+	*filter
+	req    *web.Request
+	path   swift.Path
+	hidden string // the name of the bucket's versions container, which need not exist
+
 	last *reply // to the last effect
 	// reserved holds the deletions for which the request has reserved a container.
 	reserved []decision.Effect
@@ -174,7 +108,16 @@ type bucketWriter struct {
 
 func (f *filter) bucketWriter(req *web.Request, bucket swift.Path) *bucketWriter {
 	hidden, _ := versioned.Container(bucket.Container)
-	return &bucketWriter{objectRequest: &objectRequest{filter: f, req: req, path: bucket, hidden: hidden}}
+	return &bucketWriter{filter: f, req: req, path: bucket, hidden: hidden}
+}
+
+// ownRequest returns a sub-request for the bucket's record, or for one of its effects.
+func (w *bucketWriter) ownRequest(method string, p swift.Path) *web.Request {
+	return w.mover.OwnRequest(w.req, method, "v1", p)
+}
+
+func (w *bucketWriter) records() *record.Store {
+	return &record.Store{Proxy: w.next, Clock: w.mover.Clock, NewRequest: w.ownRequest, Intents: w.intents}
 }
 
 // refresh reads the settings of a container, without using a lease.
@@ -234,7 +177,7 @@ func (w *bucketWriter) Apply(ctx context.Context, e decision.Effect) error {
 		return err
 	case now.DeleteTimestamp.After(e.At): // the change must not reach a later bucket with the same name
 		w.last = consume(web.NewResponse(http.StatusServiceUnavailable))
-		return errNoContainer
+		return record.ErrNoContainer
 	}
 	req := w.ownRequest(e.Method, w.path)
 	maps.Copy(req.Header, http.Header(e.Header).Clone())

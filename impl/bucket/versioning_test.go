@@ -1,4 +1,4 @@
-package versioning_test
+package bucket_test
 
 import (
 	"context"
@@ -55,5 +55,25 @@ func TestLeftoverVersionsContainerInOtherPolicy(t *testing.T) {
 		}
 		w.do(c.status, c.method, "new", "", "X-Versions-Enabled", "true", "X-Storage-Policy", c.policy)
 		require.Equal(t, c.want, w.Container(leftover).Get("X-Storage-Policy"), c)
+	}
+}
+
+// The container is on a minority of nodes, which accepts the setting although the POST gets 404.
+func TestVersionsContainerOutlivesPostToMinority(t *testing.T) {
+	w := newFixture(t)
+	deletes := 0
+	w.Fail = func(req *web.Request) int {
+		if req.Method == http.MethodDelete {
+			deletes++
+		}
+		return map[string]int{http.MethodPost: 404}[req.Method]
+	}
+	w.do(404, "POST", "other", "", "X-Versions-Enabled", "true")
+	if deletes != 0 {
+		t.Error("the versions container of an existing container was deleted")
+	}
+	w.do(404, "POST", "missing", "", "X-Versions-Enabled", "true")
+	if deletes != 1 {
+		t.Error("the versions container of a missing container was not deleted")
 	}
 }
