@@ -17,7 +17,7 @@ import (
 func (o *objectRequest) loadCurrent(ctx context.Context) (versioned.Current, *web.Response) {
 	head := o.mover.Request(o.req, http.MethodHead, o.version, o.path)
 	head.Header.Del(swift.BackendAllowReservedNames) // the name comes from the client
-	resp := o.headMajority(ctx, head)
+	resp := headMajority(ctx, o.next, head)
 	if resp.Status != http.StatusNotFound {
 		if errResp := translateError(resp); errResp != nil {
 			return versioned.Current{}, errResp
@@ -40,7 +40,9 @@ func (o *objectRequest) parseCurrent(resp *web.Response) (cur versioned.Current)
 	if !resp.OK() {
 		return cur
 	}
-	id, ok := o.versionOfTarget(cmp.Or(resp.Header.Get(linkmeta.TargetHeader), resp.Header.Get(linkmeta.StoredTarget))) // an internal client may lack the symlink filter
+	// An internal client may lack the symlink filter.
+	linksTo := cmp.Or(resp.Header.Get(linkmeta.TargetHeader), resp.Header.Get(linkmeta.StoredTarget))
+	id, ok := versionOfTarget(o.hidden, linksTo)
 	if cur.Linked = ok && resp.Header.Get(versionsSymlinkHeader) == "true"; cur.Linked {
 		cur.ID, _ = swift.ParseTimestamp(id) // versionOfTarget has parsed it
 		cur.Conditional = resp.Header.Get(tentativeHeader) != ""
@@ -49,15 +51,16 @@ func (o *objectRequest) parseCurrent(resp *web.Response) (cur versioned.Current)
 	return cur
 }
 
-func (o *objectRequest) headMajority(ctx context.Context, head *web.Request) *web.Response {
+// headMajority sends a HEAD that reads an object as it is stored, from a majority of its replicas.
+func headMajority(ctx context.Context, next web.Handler, head *web.Request) *web.Response {
 	head.RawQuery = "symlink=get"
 	info.RequireMajority(head)
-	return o.next.Serve(ctx, head)
+	return next.Serve(ctx, head)
 }
 
 // head reads a version as it is stored from a majority of its replicas.
 func (o *objectRequest) head(ctx context.Context, id swift.Timestamp) *web.Response {
-	return o.headMajority(ctx, o.mover.Request(o.req, http.MethodHead, o.version, o.versionPath(id)))
+	return headMajority(ctx, o.next, o.mover.Request(o.req, http.MethodHead, o.version, o.versionPath(id)))
 }
 
 // deleted reports whether a version is known not to exist. It is false if that cannot be established.

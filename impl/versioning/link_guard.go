@@ -7,6 +7,7 @@ import (
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
 	"apus/impl/swift/linkmeta"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
@@ -45,12 +46,14 @@ func (g linkGuard) check(ctx context.Context, client web.Request, symlink http.H
 	if !permit.Guards(key) {
 		return nil
 	}
-	o := (&Filter{next: g.next, mover: g.mover}).assumeVersioned(&client, apiVersion, path)
-	id, isLink := o.versionOfTarget(symlink.Get(linkmeta.TargetHeader))
+	hidden, _ := versioned.Container(path.Container)
+	id, isLink := versionOfTarget(hidden, symlink.Get(linkmeta.TargetHeader))
 	if !isLink {
 		return nil
 	}
-	version, ok := o.headerOfVersion(ctx, id, symlink)
+	at, _ := swift.ParseTimestamp(id) // versionOfTarget has checked it
+	head := g.mover.Request(&client, http.MethodHead, apiVersion, versioned.Path(path, hidden, at))
+	version, ok := headerOfVersion(headMajority(ctx, g.next, head), symlink)
 	switch {
 	case !ok:
 		return web.NewResponse(http.StatusServiceUnavailable)
@@ -60,11 +63,9 @@ func (g linkGuard) check(ctx context.Context, client web.Request, symlink http.H
 	return nil
 }
 
-// headerOfVersion returns the header of the version to which a link points, or false if it cannot be read.
-// If the version is gone, the link's copy of its metadata stands in.
-func (o *objectRequest) headerOfVersion(ctx context.Context, id string, link http.Header) (http.Header, bool) {
-	at, _ := swift.ParseTimestamp(id) // versionOfTarget has checked it
-	head := o.head(ctx, at)
+// headerOfVersion consumes the response to the HEAD of a link's version, and returns the header of that version,
+// or false if it could not be read. If the version is gone, the link's copy of its metadata stands in.
+func headerOfVersion(head *web.Response, link http.Header) (http.Header, bool) {
 	head.Discard()
 	if head.Status == http.StatusNotFound {
 		version := link.Clone()

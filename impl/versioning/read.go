@@ -19,9 +19,10 @@ func (f *Filter) serveUnversioned(ctx context.Context, req *web.Request, version
 	if location == "" && target == "" {
 		return resp
 	}
-	o := f.assumeVersioned(req, version, path)
+	hidden, _ := versioned.Container(path.Container) // whatever the settings say
+	o := &objectRequest{Filter: f, req: req, version: version, path: path, hidden: hidden}
 	_, isVersion := o.versionAt(location)
-	_, isLink := o.versionOfTarget(target)
+	_, isLink := versionOfTarget(o.hidden, target)
 	if !isVersion && !isLink {
 		return resp
 	}
@@ -30,12 +31,6 @@ func (f *Filter) serveUnversioned(ctx context.Context, req *web.Request, version
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}
 	return o.addVersionHeaders(resp)
-}
-
-// assumeVersioned returns a request for which the container counts as versioned, whatever its settings say.
-func (f *Filter) assumeVersioned(req *web.Request, version string, path swift.Path) *objectRequest {
-	hidden, _ := versioned.Container(path.Container)
-	return &objectRequest{Filter: f, req: req, version: version, path: path, hidden: hidden}
 }
 
 // addVersionHeaders sets the version id on a response and replaces reserved names in its
@@ -52,7 +47,7 @@ func (o *objectRequest) addVersionHeaders(resp *web.Response) *web.Response {
 		}
 		h.Set("Content-Location", swift.QuotePath("/"+o.version+p.String())+"?version-id="+id)
 	}
-	if id, ok := o.versionOfTarget(h.Get(linkmeta.TargetHeader)); ok {
+	if id, ok := versionOfTarget(o.hidden, h.Get(linkmeta.TargetHeader)); ok {
 		o.setVersionIDs(h, id)
 		h.Set(linkmeta.TargetHeader, swift.QuotePath(o.path.Container+"/"+o.path.Object)+"?version-id="+id)
 	}
@@ -67,13 +62,14 @@ func (o *objectRequest) versionAt(path string) (string, bool) {
 	if swift.Unquote(account) != o.path.Account {
 		return "", false
 	}
-	return o.versionOfTarget(target)
+	return versionOfTarget(o.hidden, target)
 }
 
 // versionOfTarget returns the id of the version that an encoded "container/object" names.
-func (o *objectRequest) versionOfTarget(target string) (string, bool) {
+// It returns false unless the container is hidden, a versions container.
+func versionOfTarget(hidden, target string) (string, bool) {
 	container, name, _ := strings.Cut(swift.Unquote(target), "/")
-	if container == "" || container != o.hidden {
+	if container == "" || container != hidden {
 		return "", false
 	}
 	_, id, ok := versioned.ParseName(name)

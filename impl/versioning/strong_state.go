@@ -161,7 +161,7 @@ func (s *strongRequest) load(ctx context.Context, target swift.Timestamp) (decis
 
 // isEverywhere reports whether no node has a tombstone for an object. A deletion without a record may have left one on any.
 func (s *strongRequest) isEverywhere(ctx context.Context, target swift.Timestamp) bool {
-	resp := s.headMajority(ctx, s.storedRead(http.MethodHead, target))
+	resp := headMajority(ctx, s.next, s.storedRead(http.MethodHead, target))
 	resp.Discard()
 	return resp.OK() && resp.Header[info.Incomplete] == nil
 }
