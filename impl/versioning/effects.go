@@ -55,11 +55,3 @@ func (o *objectRequest) mayBeLinked(ctx context.Context) bool {
 	}
 	return errResp != nil || cur.Linked
 }
-
-// forRepair returns a request that finishes the write of another client, and so needs no permit.
-func (o *objectRequest) forRepair() *objectRequest {
-	repair := *o
-	repair.req = o.req.PreAuthorized(o.req.Method, o.req.Path, Source)
-	repair.req.Header = o.req.Header
-	return &repair
-}

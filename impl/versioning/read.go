@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"apus/impl/client/info"
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
 	"apus/impl/swift/versioned"
@@ -77,4 +78,26 @@ func versionOfTarget(hidden, target string) (string, bool) {
 		return "", false
 	}
 	return id.Internal(), true
+}
+
+// maxRepairs limits the link writes of one request. It needs another only if a concurrent
+// request has made progress.
+const maxRepairs = 16
+
+// readCurrent serves GET and HEAD for S3. The version may be deleted after the link is read,
+// or a replica of either may be stale. Neither means that the object does not exist.
+func (o *objectRequest) readCurrent(ctx context.Context, repair func(context.Context) *web.Response) *web.Response {
+	for range maxRepairs {
+		req := *o.req
+		resp := o.next.Serve(ctx, &req)
+		if _, followed := o.versionAt(resp.Header.Get("Content-Location")); !followed || resp.Status != http.StatusNotFound {
+			return resp
+		}
+		resp.Discard()
+		if errResp := repair(ctx); errResp != nil {
+			return errResp
+		}
+		info.RequireMajority(o.req)
+	}
+	return web.NewResponse(http.StatusServiceUnavailable)
 }

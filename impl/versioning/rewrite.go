@@ -1,16 +1,12 @@
 package versioning
 
 import (
-	"context"
 	"math/rand/v2"
 	"net/http"
 	"strings"
 	"time"
 
-	"apus/impl/client/info"
-	"apus/impl/client/metaupdate"
 	"apus/impl/swift"
-	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
 
@@ -31,65 +27,10 @@ func IsRewrite(req *web.Request) bool {
 	return req.Method == web.MethodRewrite && req.Meta.S3Versioning
 }
 
-// rewrite serves web.MethodRewrite. It returns 503 if the version is no longer the one that the caller has read.
-func (o *objectRequest) rewrite(ctx context.Context, id swift.Timestamp) *web.Response {
-	expected, err := swift.ParseTimestamp(o.req.Header.Get(RewriteHeader))
-	if err != nil {
-		return web.NewResponse(http.StatusServiceUnavailable)
-	}
-	ctx = context.WithoutCancel(ctx)
-	if !id.IsZero() {
-		return o.storeAgain(ctx, o.versionPath(id), func(found *web.Response) bool { return metaupdate.DataTimestamp(found.Header) == expected })
-	}
-	var etag string
-	resp := o.storeAgain(ctx, o.path, func(found *web.Response) bool {
-		etag = found.Header.Get("Etag")
-		return metaupdate.DataTimestamp(found.Header) == expected
-	})
-	if !resp.OK() || o.hidden == "" {
-		return resp
-	}
-	resp.Discard()
-	// A write that has failed or is in progress may have archived the object. If it does so only now, it
-	// notices the rewrite; see archiveCurrent.
-	resp = o.storeAgain(ctx, o.versionPath(expected.VersionID()), func(found *web.Response) bool { return found.Header.Get("Etag") == etag })
-	if resp.Status == http.StatusNotFound {
-		resp.Discard()
-		return web.NewResponse(http.StatusCreated)
-	}
-	return resp
-}
-
-// storeAgain rewrites what is stored at a path, if it is the expected object.
-func (o *objectRequest) storeAgain(ctx context.Context, path swift.Path, expected func(*web.Response) bool) *web.Response {
-	get := o.mover.Request(o.req, http.MethodGet, o.version, path)
-	get.RawQuery = "symlink=get"
-	if info.RequireMajority(get); path == o.path {
-		get.Header.Del(swift.BackendAllowReservedNames) // the name comes from the client
-	}
-	found := o.next.Serve(ctx, get)
-	if !found.OK() {
-		return found
-	} else if !expected(found) {
-		found.Abandon()
-		return web.NewResponse(http.StatusServiceUnavailable)
-	}
-	copySysmeta(found.Header, o.req.Header)
-	return o.storeCopy(ctx, path, found, RewriteTimestamp(metaupdate.DataTimestamp(found.Header), o.mover.Clock.Now()))
-}
-
 func copySysmeta(to, from http.Header) {
 	for name, values := range from {
 		if strings.HasPrefix(name, "X-Object-Sysmeta-") {
 			to[name] = values
 		}
 	}
-}
-
-// storeCopy writes a stored object to a path. The target of a static symlink is not verified again, or a
-// link whose target has changed could be neither overwritten nor deleted.
-func (o *objectRequest) storeCopy(ctx context.Context, to swift.Path, from *web.Response, stamp swift.Timestamp) *web.Response {
-	req := *o.req
-	req.Verbatim = req.Verbatim || archive.IsStaticSymlink(from.Header)
-	return o.mover.Store(ctx, &req, o.version, to, from, stamp)
 }

@@ -445,3 +445,23 @@ func (s *strongRequest) repair(ctx context.Context) *web.Response {
 	_, errResp := s.commit(ctx, decision.Op{Kind: decision.Repair}, nil)
 	return errResp
 }
+
+// postVersion serves the POST with which a filter changes the metadata of a version.
+func (f *Filter) postVersion(ctx context.Context, client *web.Request, version string, key swift.Path, id swift.Timestamp) *web.Response {
+	if !f.policies.HasStrong() || client.Header[swift.BackendAllowReservedNames] == nil {
+		return f.next.Serve(ctx, client)
+	}
+	if denial := info.AuthorizeWrite(ctx, f.next, client); denial != nil {
+		return denial
+	}
+	bucket := info.Container(ctx, f.next, client, key.Account, key.Container)
+	switch s, errResp := f.newRequest(client, version, key, bucket).strong(ctx, bucket); {
+	case errResp != nil:
+		return errResp
+	case s != nil:
+		return s.serve(ctx, id.Internal(), id)
+	case bucket.Status >= http.StatusInternalServerError:
+		return web.NewResponse(http.StatusServiceUnavailable)
+	}
+	return f.next.Serve(ctx, client)
+}

@@ -121,26 +121,6 @@ func mayReadVersion(req *web.Request) bool {
 	return req.Method != http.MethodOptions && req.Header[swift.BackendUnlisted] == nil
 }
 
-// postVersion serves the POST with which a filter changes the metadata of a version.
-func (f *Filter) postVersion(ctx context.Context, client *web.Request, version string, key swift.Path, id swift.Timestamp) *web.Response {
-	if !f.policies.HasStrong() || client.Header[swift.BackendAllowReservedNames] == nil {
-		return f.next.Serve(ctx, client)
-	}
-	if denial := info.AuthorizeWrite(ctx, f.next, client); denial != nil {
-		return denial
-	}
-	bucket := info.Container(ctx, f.next, client, key.Account, key.Container)
-	switch s, errResp := f.newRequest(client, version, key, bucket).strong(ctx, bucket); {
-	case errResp != nil:
-		return errResp
-	case s != nil:
-		return s.serve(ctx, id.Internal(), id)
-	case bucket.Status >= http.StatusInternalServerError:
-		return web.NewResponse(http.StatusServiceUnavailable)
-	}
-	return f.next.Serve(ctx, client)
-}
-
 func (f *Filter) newRequest(client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *objectRequest {
 	req := *client
 	req.Header = client.Header.Clone()
@@ -189,28 +169,6 @@ func (f *Filter) serveKey(ctx context.Context, client *web.Request, version stri
 		return o.serveVersionID(ctx, id, at, enabled(bucket))
 	}
 	return o.serveCurrent(ctx, client, bucket)
-}
-
-// serveCurrent serves a request without a version-id in an eventually consistent policy.
-func (o *objectRequest) serveCurrent(ctx context.Context, client *web.Request, bucket *info.ContainerInfo) *web.Response {
-	req, enabled := o.req, enabled(bucket)
-	switch {
-	case req.Method == http.MethodPut && enabled:
-		return o.put(ctx)
-	case req.Method == http.MethodPut && o.s3() && bucket.Unconfirmed: // it would replace an archived null version
-		return web.NewResponse(http.StatusServiceUnavailable)
-	case req.Method == http.MethodPut && o.s3():
-		return o.putSuspended(ctx)
-	case req.Method == http.MethodDelete && (enabled || o.s3()):
-		return o.delete(ctx, !enabled)
-	case req.Method == http.MethodPut, req.Method == http.MethodDelete:
-		return o.next.Serve(ctx, client)
-	case req.Method == http.MethodPost:
-		return o.post(ctx)
-	case o.s3():
-		return o.addVersionHeaders(o.readCurrent(ctx, func(ctx context.Context) *web.Response { return o.forRepair().repairLink(ctx) }))
-	}
-	return o.addVersionHeaders(o.next.Serve(ctx, req))
 }
 
 // objectRequest is a client's request for an object in a container that is or was versioned.

@@ -42,7 +42,7 @@ func degradedClusterBugs() []Mutant {
 			Bug:      "when the current version is deleted and the next one cannot be read, an older one becomes current",
 			Scenario: "races", Property: "conformance", Options: map[string]string{"match": "impaired-delete-two-versions", "rounds": "25"},
 			Edits: []Edit{{
-				"impl/versioning/relink.go",
+				"impl/versioning/key.go",
 				"		case head.Status == http.StatusNotFound: // the listing lags behind\n		case !head.OK():\n			return nil, web.NewResponse(http.StatusServiceUnavailable)\n",
 				"		case !head.OK(): // the listing lags behind\n",
 			}},

@@ -28,7 +28,7 @@ func filterLeakBugs() []Mutant {
 		leak("null-version-left-open", "versioning", "a request for the null version leaves the current object open (d14381488)",
 			Edit{"impl/versioning/version_id.go", "		resp.Abandon() // the current object is a version\n", ""}),
 		leak("refused-version-left-open", "versioning", "a PUT that fails If-None-Match leaves the current object open",
-			Edit{"impl/versioning/archive.go", "		current.Abandon()\n		return cur, false, web.NewResponse(http.StatusPreconditionFailed)\n", "		return cur, false, web.NewResponse(http.StatusPreconditionFailed)\n"}),
+			Edit{"impl/versioning/eventual_archive.go", "		current.Abandon()\n		return cur, false, web.NewResponse(http.StatusPreconditionFailed)\n", "		return cur, false, web.NewResponse(http.StatusPreconditionFailed)\n"}),
 		leak("copy-413-left-open", "copy", "a copy that is rejected because the source is too large leaves the source open (#1698207)",
 			Edit{"impl/middleware/copy/task.go", "		// The length is unknown only for a large object with very many segments.\n		src.Abandon()\n", ""}),
 		leak("copy-source-left-open", "copy", "a copy that cannot be written leaves its source open",
@@ -49,7 +49,7 @@ func filterResponseBugs() []Mutant {
 			Name:     "refused-deletion-hides",
 			Bug:      "an unauthorized DELETE of the current version is rejected, but the object disappears anyway",
 			Scenario: "cases", Options: options("mode=calm features=users,versioning,swift,copies"),
-			Edits: []Edit{{versioningDir + "version_id.go", "\t\tif errResp := o.prepareDelete(ctx, del); errResp != nil {\n\t\t\treturn errResp\n\t\t}\n", ""}},
+			Edits: []Edit{{versioningDir + "eventual_version_id.go", "\t\tif errResp := o.prepareDelete(ctx, del); errResp != nil {\n\t\t\treturn errResp\n\t\t}\n", ""}},
 		}, {
 			Name: "empty-put-wrong-etag", Bug: "an empty PUT with the wrong ETag gets 503, not 422 (#1516579)",
 			Package: apiTests, Test: "TestAbortedRequests/plain", Property: "features",

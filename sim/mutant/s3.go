@@ -13,7 +13,7 @@ func s3Bugs() []Mutant {
 		}, {
 			Name: "s3-version-not-restored", Bug: "when an S3 client deletes the newest version of an object, the previous version stays hidden",
 			Scenario: "s3", Property: "conformance",
-			Edits: []Edit{{versioningDir + "version_id.go", "o.deleteAndRelink(ctx, at)", "o.deleteVersion(ctx, at, id)"}},
+			Edits: []Edit{{versioningDir + "eventual_version_id.go", "o.deleteAndRelink(ctx, at)", "o.deleteVersion(ctx, at, id)"}},
 		}, {
 			Name: "s3-other-part", Bug: "an S3 upload is completed with a part that was replaced after the client had listed it",
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "part-replaced,complete-other-etag"},
@@ -41,8 +41,8 @@ func s3Bugs() []Mutant {
 			Scenario: "cases", Options: options("cases=requests mode=budget features=versioning"),
 			Edits: []Edit{
 				unlinkFirst(),
-				{versioningDir + "relink.go", "	ctx = context.WithoutCancel(ctx)\n", ""},
-				{versioningDir + "relink.go", "\tif !cur.Absent() && !cur.LinksTo(id) {", "\tif !cur.LinksTo(id) {"},
+				{versioningDir + "eventual_relink.go", "	ctx = context.WithoutCancel(ctx)\n", ""},
+				{versioningDir + "eventual_relink.go", "\tif !cur.Absent() && !cur.LinksTo(id) {", "\tif !cur.LinksTo(id) {"},
 			},
 		}, {
 			Name:     "s3-parts-taken-away",

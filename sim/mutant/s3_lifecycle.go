@@ -17,9 +17,9 @@ func s3LifecycleBugs() []Mutant {
 			Edit{dir + "lifecycle_versions.go", "\t\t\tr.Header.Set(versioning.NoncurrentHeader, \"true\")\n", ""}),
 		foundBy("lifecycle", "s3-late-marker-believed", "an object stays hidden after its delete marker is deleted, because a node still lists the marker", "model/missing",
 			listOneReplica(),
-			Edit{versioningDir + "relink.go", "		head := o.head(ctx, id)\n		head.Discard()\n		switch {\n", "		head := o.head(ctx, id)\n		head.Discard()\n		switch {\n" +
+			Edit{versioningDir + "key.go", "		head := o.head(ctx, id)\n		head.Discard()\n		switch {\n", "		head := o.head(ctx, id)\n		head.Discard()\n		switch {\n" +
 				"		case list.Peek(ctx).IsMarker():\n			return nil, nil\n"},
-			Edit{versioningDir + "relink.go", "	return want == nil || want.id.Before(c.ID) ||\n", "	return want != nil &&\n"}),
+			Edit{versioningDir + "eventual_relink.go", "	return want == nil || want.id.Before(c.ID) ||\n", "	return want != nil &&\n"}),
 	}
 }
 
@@ -40,6 +40,6 @@ func s3ConcurrencyBugs() []Mutant {
 			Edit{"impl/client/metaupdate/merge.go", "		if !fromRequest(name) {", "		if !fromRequest(name) && !strings.HasSuffix(name, \"Hold\") {"}),
 		oldMetadata,
 		inCases("cases=requests mode=budget features=versioning", "version-without-link", "a client that disconnects after uploading an object leaves a version that is not the current one",
-			Edit{"impl/versioning/put.go", "	ctx = context.WithoutCancel(ctx)\n	resp := o.link(", "	resp := o.link("}),
+			Edit{"impl/versioning/eventual_put.go", "	ctx = context.WithoutCancel(ctx)\n	resp := o.link(", "	resp := o.link("}),
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"apus/impl/config"
-	"apus/impl/lib/quorum"
 	"apus/impl/queue/expiry"
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
@@ -69,42 +68,6 @@ func (o *objectRequest) put(ctx context.Context) *web.Response {
 	return resp
 }
 
-// checkVersionWrite consumes the response to a version write. It returns the error response
-// for the client, or nil on success.
-func (o *objectRequest) checkVersionWrite(resp *web.Response) *web.Response {
-	if resp.Status == http.StatusNotFound {
-		resp.Discard()
-		if o.req.Meta.StrictContainers { // the bucket is being deleted, its versions container first
-			return web.NewResponse(http.StatusServiceUnavailable)
-		}
-		return missingVersionsContainer()
-	}
-	if errResp := translateError(resp); errResp != nil {
-		return errResp
-	}
-	resp.Discard()
-	return nil
-}
-
-// target holds the attributes of a version that its link records.
-type target struct {
-	id                       swift.Timestamp
-	etag, bytes, contentType string
-	existed                  bool // an earlier request wrote the version, and may have made it current
-	repeatable               bool // a retry has the same timestamp, and so would lose to a tombstone
-}
-
-// writesOnly returns an authorizer that allows a PUT and leaves other methods to the client's
-// authorizer. The symlink filter thereby reads a static symlink's target with the client's rights.
-func writesOnly(client web.Authorizer) web.Authorizer {
-	return func(ctx context.Context, req *web.Request) *web.Response {
-		if req.Method == http.MethodPut {
-			return nil
-		}
-		return client(ctx, req)
-	}
-}
-
 // allowingHead returns an authorizer that allows a HEAD of one object and leaves the rest to the client's.
 func allowingHead(client web.Authorizer, object swift.Path) web.Authorizer {
 	return func(ctx context.Context, req *web.Request) *web.Response {
@@ -128,22 +91,6 @@ func (c *countingBody) Read(p []byte) (int, error) {
 		c.onComplete()
 	}
 	return n, err
-}
-
-// versionUpload returns the PUT of the client's body as a version. The caller sets its Body.
-func (o *objectRequest) versionUpload(id swift.Timestamp) *web.Request {
-	put := o.mover.Request(o.req, http.MethodPut, o.version, o.versionPath(id))
-	put.Source, put.Logged = "", o.req.Logged // validate and log it as the client's own request
-	put.Unmetered = !o.req.Metered()
-	put.Verbatim = o.req.Verbatim
-	if o.req.Authorize != nil && archive.IsStaticSymlink(o.req.Header) {
-		put.Authorize = writesOnly(o.req.Authorize)
-	}
-	put.Header = withoutExpiry(o.req.Header)
-	put.Header.Set(swift.BackendAllowReservedNames, "true")
-	removeConditions(put.Header)
-	put.ContentLength, put.Phases, put.Footers = o.req.ContentLength, o.req.Phases, o.req.Footers
-	return put
 }
 
 // putVersion stores the client's body as a version. It calls onSent once the body has been
@@ -199,26 +146,6 @@ func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSe
 // hasETag reports whether an object has the ETag that a PUT names, if it names one.
 func hasETag(object http.Header, etag string) bool {
 	return etag == "" || web.BareETag(etag) == web.BareETag(object.Get("Etag"))
-}
-
-// superseded returns the response to a PUT that can only succeed with a later timestamp.
-func superseded() *web.Response {
-	resp := web.NewResponse(http.StatusServiceUnavailable)
-	resp.Header.Set(quorum.SupersededHeader, "true")
-	return resp
-}
-
-// withoutExpiry returns a copy of h without expiry headers. Versions outlive their link.
-func withoutExpiry(h http.Header) http.Header {
-	h = h.Clone()
-	h.Del("X-Delete-At")
-	h.Del("X-Delete-After")
-	return h
-}
-
-// nonLinkHeaders are the headers of an object that its link must not have.
-var nonLinkHeaders = [...]string{
-	"Etag", "X-If-Delete-At", linkmeta.AccountHeader, "X-Object-Manifest", "X-Static-Large-Object", sloEtag, sloSize,
 }
 
 // link makes a version current. The client's request becomes the PUT of the link, with the

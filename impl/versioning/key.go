@@ -4,14 +4,18 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"time"
+	"net/url"
 
 	"apus/impl/client/info"
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
 	"apus/impl/swift/versioned"
+	"apus/impl/versioning/archive"
+	"apus/impl/versioning/listing"
 	"apus/impl/web"
 )
+
+// This file reads the state of a key, for both protocols.
 
 // loadCurrent reads the object's state from a majority of its replicas.
 func (o *objectRequest) loadCurrent(ctx context.Context) (versioned.Current, *web.Response) {
@@ -70,54 +74,51 @@ func (o *objectRequest) deleted(ctx context.Context, id swift.Timestamp) bool {
 	return resp.Status == http.StatusNotFound
 }
 
-// maxHandoffTime is how long a new version may be only on handoff nodes that reads do not reach.
-const maxHandoffTime = 24 * time.Hour
-
-// isGone reports whether the version or delete marker that cur names does not exist. A recent one with a link
-// has existed, and so needs a tombstone.
-func (o *objectRequest) isGone(ctx context.Context, cur versioned.Current) (bool, *web.Response) {
-	resp := o.head(ctx, cur.ID)
-	if resp.Discard(); !resp.OK() && resp.Status != http.StatusNotFound {
-		return false, web.NewResponse(http.StatusServiceUnavailable)
-	}
-	recent := cur.Linked && o.mover.Now().Time().Sub(cur.ID.Time()) < maxHandoffTime
-	return isTombstone(resp) || resp.Status == http.StatusNotFound && !recent, nil
+func isTombstone(resp *web.Response) bool {
+	return resp.Status == http.StatusNotFound && resp.Header.Get(swift.BackendTimestamp) != ""
 }
 
-// unlink removes a link with the client's permissions. If the client sent a condition or a
-// timestamp, that determines what is deleted; otherwise only the link that was read is
-// deleted.
-func (o *objectRequest) unlink(ctx context.Context, link versioned.Current) *web.Response {
-	req := *o.req
-	req.Header = o.req.Header.Clone()
-	req.SetQuery(nil)
-	if !o.conditional() && req.Header.Get("X-Timestamp") == "" {
-		return o.deleteObservedLink(ctx, &req, link)
-	}
-	resp := o.next.Serve(ctx, &req)
-	if errResp := translateError(resp); errResp != nil {
-		return errResp
-	}
-	resp.Discard()
-	return nil
+func isMarker(h http.Header) bool { return h.Get("Content-Type") == archive.DeleteMarker }
+
+// storedVersion is a version or delete marker that exists.
+type storedVersion struct {
+	id     swift.Timestamp
+	header http.Header
+	size   int64
 }
 
-// unlinkPreAuthorized removes a link with a pre-authorized request.
-func (o *objectRequest) unlinkPreAuthorized(ctx context.Context, link versioned.Current) *web.Response {
-	req := o.mover.Request(o.req, http.MethodDelete, o.version, o.path)
-	req.Header.Del(swift.BackendAllowReservedNames)
-	return o.deleteObservedLink(ctx, req, link)
+// versionRows lists the object's versions from a majority, newest first.
+func (o *objectRequest) versionRows(limit int) *listing.Rows {
+	req := o.versionListing()
+	info.RequireMajority(req)
+	return o.lister.Rows(req, limit)
 }
 
-// deleteObservedLink deletes the link that was read. Any later write wins over its tombstone.
-func (o *objectRequest) deleteObservedLink(ctx context.Context, req *web.Request, link versioned.Current) *web.Response {
-	req.Header.Set("X-Timestamp", swift.TombstoneAfter(link.Modified, o.mover.Clock.Now()).Internal())
-	resp := o.next.Serve(ctx, req)
-	if resp.Status != http.StatusNotFound && resp.Status != http.StatusConflict {
-		if errResp := translateError(resp); errResp != nil {
-			return errResp
+func (o *objectRequest) versionListing() *web.Request {
+	req := o.mover.Request(o.req, http.MethodGet, "v1", swift.Path{Account: o.path.Account, Container: o.hidden})
+	req.SetQuery(url.Values{"prefix": {versioned.Prefix(o.path.Object)}})
+	return req
+}
+
+// newest returns the newest version or delete marker other than skip; nil if there is none.
+func (o *objectRequest) newest(ctx context.Context, cur versioned.Current, skip swift.Timestamp) (*storedVersion, *web.Response) {
+	list := o.versionRows(listing.FirstPage)
+	for ; list.Peek(ctx) != nil; list.Pop() {
+		_, id, ok := versioned.ParseName(list.Peek(ctx).Key())
+		if !ok || id == skip {
+			continue
+		}
+		head := o.head(ctx, id)
+		head.Discard()
+		switch {
+		case head.Status == http.StatusNotFound: // the listing lags behind
+		case !head.OK():
+			return nil, web.NewResponse(http.StatusServiceUnavailable)
+		case head.Header.Get(tentativeHeader) != "" && id.After(cur.Modified) && id.After(skip) && !cur.Modified.IsZero():
+			// Its condition has not been evaluated. If it holds, the write links the version itself.
+		default:
+			return &storedVersion{id, head.Header, head.ContentLength}, nil
 		}
 	}
-	resp.Discard()
-	return nil
+	return nil, list.ErrResp
 }

@@ -4,14 +4,11 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/http"
-	"net/url"
 	"time"
 
-	"apus/impl/client/info"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
 	"apus/impl/swift/versioned"
-	"apus/impl/versioning/listing"
 	"apus/impl/web"
 )
 
@@ -25,57 +22,9 @@ import (
 //     majority, and repairs the link (repairLink). Of several concurrent requests the last
 //     one to write sees the writes of all the others.
 
-const (
-	// maxRepairs limits the link writes of one request. It needs another only if a concurrent
-	// request has made progress.
-	maxRepairs = 16
-	// restoredLinkAge is how far a link is backdated where a tombstone has been reclaimed. The link must be
-	// newer than that tombstone, whose age exceeds reclaim_age, and should be older than the writes in progress.
-	restoredLinkAge = time.Hour
-)
-
-// storedVersion is a version or delete marker that exists.
-type storedVersion struct {
-	id     swift.Timestamp
-	header http.Header
-	size   int64
-}
-
-// versionRows lists the object's versions from a majority, newest first.
-func (o *objectRequest) versionRows(limit int) *listing.Rows {
-	req := o.versionListing()
-	info.RequireMajority(req)
-	return o.lister.Rows(req, limit)
-}
-
-func (o *objectRequest) versionListing() *web.Request {
-	req := o.mover.Request(o.req, http.MethodGet, "v1", swift.Path{Account: o.path.Account, Container: o.hidden})
-	req.SetQuery(url.Values{"prefix": {versioned.Prefix(o.path.Object)}})
-	return req
-}
-
-// newest returns the newest version or delete marker other than skip; nil if there is none.
-func (o *objectRequest) newest(ctx context.Context, cur versioned.Current, skip swift.Timestamp) (*storedVersion, *web.Response) {
-	list := o.versionRows(listing.FirstPage)
-	for ; list.Peek(ctx) != nil; list.Pop() {
-		_, id, ok := versioned.ParseName(list.Peek(ctx).Key())
-		if !ok || id == skip {
-			continue
-		}
-		head := o.head(ctx, id)
-		head.Discard()
-		switch {
-		case head.Status == http.StatusNotFound: // the listing lags behind
-		case !head.OK():
-			return nil, web.NewResponse(http.StatusServiceUnavailable)
-		case head.Header.Get(tentativeHeader) != "" && id.After(cur.Modified) && id.After(skip) && !cur.Modified.IsZero():
-			// Its condition has not been evaluated. If it holds, the write links the version itself.
-		default:
-			return &storedVersion{id, head.Header, head.ContentLength}, nil
-		}
-	}
-	return nil, list.ErrResp
-}
+// restoredLinkAge is how far a link is backdated where a tombstone has been reclaimed. The link must be
+// newer than that tombstone, whose age exceeds reclaim_age, and should be older than the writes in progress.
+const restoredLinkAge = time.Hour
 
 // repairLink makes the newest version current, or removes the link if that is a delete marker.
 func (o *objectRequest) repairLink(ctx context.Context) *web.Response {
@@ -316,20 +265,62 @@ func (o *objectRequest) prepareDelete(ctx context.Context, del *web.Request) *we
 	return nil
 }
 
-// readCurrent serves GET and HEAD for S3. The version may be deleted after the link is read,
-// or a replica of either may be stale. Neither means that the object does not exist.
-func (o *objectRequest) readCurrent(ctx context.Context, repair func(context.Context) *web.Response) *web.Response {
-	for range maxRepairs {
-		req := *o.req
-		resp := o.next.Serve(ctx, &req)
-		if _, followed := o.versionAt(resp.Header.Get("Content-Location")); !followed || resp.Status != http.StatusNotFound {
-			return resp
-		}
-		resp.Discard()
-		if errResp := repair(ctx); errResp != nil {
+// maxHandoffTime is how long a new version may be only on handoff nodes that reads do not reach.
+const maxHandoffTime = 24 * time.Hour
+
+// isGone reports whether the version or delete marker that cur names does not exist. A recent one with a link
+// has existed, and so needs a tombstone.
+func (o *objectRequest) isGone(ctx context.Context, cur versioned.Current) (bool, *web.Response) {
+	resp := o.head(ctx, cur.ID)
+	if resp.Discard(); !resp.OK() && resp.Status != http.StatusNotFound {
+		return false, web.NewResponse(http.StatusServiceUnavailable)
+	}
+	recent := cur.Linked && o.mover.Now().Time().Sub(cur.ID.Time()) < maxHandoffTime
+	return isTombstone(resp) || resp.Status == http.StatusNotFound && !recent, nil
+}
+
+// unlink removes a link with the client's permissions. If the client sent a condition or a
+// timestamp, that determines what is deleted; otherwise only the link that was read is
+// deleted.
+func (o *objectRequest) unlink(ctx context.Context, link versioned.Current) *web.Response {
+	req := *o.req
+	req.Header = o.req.Header.Clone()
+	req.SetQuery(nil)
+	if !o.conditional() && req.Header.Get("X-Timestamp") == "" {
+		return o.deleteObservedLink(ctx, &req, link)
+	}
+	resp := o.next.Serve(ctx, &req)
+	if errResp := translateError(resp); errResp != nil {
+		return errResp
+	}
+	resp.Discard()
+	return nil
+}
+
+// unlinkPreAuthorized removes a link with a pre-authorized request.
+func (o *objectRequest) unlinkPreAuthorized(ctx context.Context, link versioned.Current) *web.Response {
+	req := o.mover.Request(o.req, http.MethodDelete, o.version, o.path)
+	req.Header.Del(swift.BackendAllowReservedNames)
+	return o.deleteObservedLink(ctx, req, link)
+}
+
+// deleteObservedLink deletes the link that was read. Any later write wins over its tombstone.
+func (o *objectRequest) deleteObservedLink(ctx context.Context, req *web.Request, link versioned.Current) *web.Response {
+	req.Header.Set("X-Timestamp", swift.TombstoneAfter(link.Modified, o.mover.Clock.Now()).Internal())
+	resp := o.next.Serve(ctx, req)
+	if resp.Status != http.StatusNotFound && resp.Status != http.StatusConflict {
+		if errResp := translateError(resp); errResp != nil {
 			return errResp
 		}
-		info.RequireMajority(o.req)
 	}
-	return web.NewResponse(http.StatusServiceUnavailable)
+	resp.Discard()
+	return nil
+}
+
+// forRepair returns a request that finishes the write of another client, and so needs no permit.
+func (o *objectRequest) forRepair() *objectRequest {
+	repair := *o
+	repair.req = o.req.PreAuthorized(o.req.Method, o.req.Path, Source)
+	repair.req.Header = o.req.Header
+	return &repair
 }

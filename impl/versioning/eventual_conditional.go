@@ -14,23 +14,12 @@ import (
 	"apus/impl/web"
 )
 
-// tentativeHeader marks versions that were written before their condition was evaluated, and
-// their links if those were written with swift.BackendVersionID.
-const tentativeHeader = "X-Object-Sysmeta-Versions-Conditional"
-
 // markTentative sets tentativeHeader in a version's header h if the write is conditional, and
 // clears it otherwise.
 func (o *objectRequest) markTentative(h http.Header) {
 	if h.Del(tentativeHeader); o.conditional() {
 		h.Set(tentativeHeader, "true")
 	}
-}
-
-func removeConditions(h http.Header) {
-	for _, name := range archive.Conditions() {
-		h.Del(name)
-	}
-	h.Del(swift.BackendVersionID)
 }
 
 // conditional reports whether the write has conditions. They apply to the link and not to the version,
@@ -41,8 +30,6 @@ const (
 	// maxClockWait is how long a conditional write waits for this proxy's clock to pass the
 	// timestamp of the object.
 	maxClockWait = time.Second
-	// idJitter is the number of ticks over which ids are spread that cannot be taken from the clock.
-	idJitter = 256
 )
 
 // orderAfter chooses the id of a conditional write's version, which must be newer than the object

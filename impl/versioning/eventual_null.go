@@ -1,0 +1,264 @@
+package versioning
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"apus/impl/client/info"
+	"apus/impl/host"
+	"apus/impl/swift"
+	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
+	"apus/impl/versioning/archive"
+	"apus/impl/web"
+)
+
+// Only its row leads to a null version in the versions container, and a row in async_pending is in no
+// listing. A write therefore replaces the plain object or the link only after confirmNullRow.
+
+// confirmNullRow repeats its listing after delays that double from firstRowDelay to lastRowDelay,
+// about 3 seconds in total.
+const (
+	firstRowDelay = 50 * time.Millisecond
+	lastRowDelay  = 32 * firstRowDelay
+)
+
+// confirmNullRow returns 503 unless every later listNulls finds the null version that has just been
+// stored under id. It waits for the row, because object servers respond after container_update_timeout
+// even if the update is still in progress.
+func (o *objectRequest) confirmNullRow(ctx context.Context, id swift.Timestamp) *web.Response {
+	for delay := firstRowDelay; ; delay *= 2 {
+		if missing, errResp := o.lacksNullRow(ctx, id); !missing {
+			return errResp
+		}
+		if delay > lastRowDelay || host.Sleep(ctx, delay) != nil {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+	}
+}
+
+// lacksNullRow reports whether the null version id needs a row that no container replica has yet.
+func (o *objectRequest) lacksNullRow(ctx context.Context, id swift.Timestamp) (bool, *web.Response) {
+	name := versioned.Name(o.path.Object, id)
+	req := o.mover.Request(o.req, http.MethodGet, "v1", swift.Path{Account: o.path.Account, Container: o.hidden})
+	req.SetQuery(url.Values{"prefix": {name}})
+	info.RequireStableRows(req)
+	list := o.lister.Rows(req, 1)
+	if row := list.Peek(ctx); list.ErrResp != nil || row != nil && row.Key() == name && row.TakeNull(id.Internal()) {
+		return false, list.ErrResp
+	}
+	// No row is needed if a concurrent request has deleted it, or archived it again through the Swift API.
+	head := o.head(ctx, id)
+	head.Discard()
+	return !isTombstone(head) && (!head.OK() || isNull(head.Header, id.Internal())), nil
+}
+
+// deleteVersions deletes noncurrent versions with pre-authorized requests. It reports in h
+// which multipart upload has lost its object.
+func (o *objectRequest) deleteVersions(ctx context.Context, ids []swift.Timestamp, h http.Header) *web.Response {
+	for _, id := range ids {
+		req := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
+		if objectlock.BypassesGovernance(o.req.Header) {
+			objectlock.BypassGovernance(req.Header)
+		}
+		resp := o.next.Serve(ctx, req)
+		resp.Discard()
+		if !resp.OK() && resp.Status != http.StatusNotFound {
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		if v, ok := resp.Header[swift.BackendReplacedUploadID]; ok {
+			h[swift.BackendReplacedUploadID] = v
+		}
+	}
+	return nil
+}
+
+// dropHiddenNulls removes all null versions except the key's visible one, whose id it returns.
+// It must run before that one is archived or deleted, or a hidden one could take its place. A request
+// that may still be refused must set keepNewer, because a newer one can belong to a DELETE in progress.
+func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur versioned.Current, keepNewer bool) (id swift.Timestamp, droppedNewer bool, errResp *web.Response) {
+	stored, errResp := o.listNulls(ctx)
+	if errResp != nil {
+		return id, false, errResp
+	}
+	if id, errResp = o.chooseNull(ctx, cur, stored); errResp != nil {
+		return id, false, errResp
+	}
+	hidden := slices.DeleteFunc(stored, func(t swift.Timestamp) bool { return t == id || keepNewer && t.After(id) })
+	if len(hidden) > 0 && hidden[0].After(id) {
+		// If the object has been written since cur was read, a newer null version is not hidden.
+		now, errResp := o.loadCurrent(ctx)
+		if errResp != nil {
+			return id, false, errResp
+		}
+		if now.Written != cur.Written {
+			hidden = slices.DeleteFunc(hidden, func(t swift.Timestamp) bool { return t.After(id) })
+		}
+	}
+	hidden = slices.DeleteFunc(hidden, func(t swift.Timestamp) (keep bool) {
+		if errResp == nil {
+			keep, errResp = o.hasHadLock(ctx, t)
+		}
+		return keep
+	})
+	if errResp != nil {
+		return id, false, errResp
+	}
+	return id, len(hidden) > 0 && hidden[0].After(id), o.deleteVersions(ctx, hidden, http.Header{})
+}
+
+// deleteNull deletes the null version or null delete marker for S3.
+func (o *objectRequest) deleteNull(ctx context.Context) *web.Response {
+	ctx = context.WithoutCancel(ctx)
+	cur, errResp := o.loadCurrent(ctx)
+	if errResp != nil {
+		return errResp
+	}
+	denial := o.mover.AuthorizeWrite(ctx, o.versionRequest(cur.ID))
+	mayDeleteVersions := denial == nil
+	if denial != nil {
+		denial.Discard()
+	}
+	id, droppedNewer, errResp := o.dropHiddenNulls(ctx, cur, !mayDeleteVersions && !cur.Plain || o.conditional())
+	if errResp == nil && droppedNewer { // a marker, whose DELETE may have removed the link meanwhile
+		errResp = o.repairLink(ctx)
+	}
+	switch {
+	case errResp != nil:
+		return errResp
+	case cur.Plain:
+		return o.deletePlain(ctx, cur)
+	case !id.IsZero():
+		return o.deleteAndRelink(ctx, id)
+	}
+	// An earlier attempt may have failed before it moved the link. A deletion that left no marker,
+	// as Swift's does with versioning suspended, also counts as a null delete marker.
+	if mayDeleteVersions {
+		if errResp := o.repairLink(ctx); errResp != nil {
+			return errResp
+		}
+	}
+	return web.NewResponse(http.StatusNotFound)
+}
+
+// deletePlain deletes a null version that is stored under the object's own name.
+func (o *objectRequest) deletePlain(ctx context.Context, cur versioned.Current) *web.Response {
+	next, errResp := o.newest(ctx, cur, cur.ID)
+	if errResp != nil {
+		return errResp
+	}
+	var resp *web.Response
+	began := o.mover.Now()
+	switch {
+	case o.conditional():
+		req := *o.req
+		req.Header = o.req.Header.Clone()
+		req.Header.Set(swift.BackendIfWritten, cur.Written.Internal()) // not the link of a concurrent PUT
+		if resp = o.next.Serve(ctx, &req); resp.Status == http.StatusNotFound || resp.Status == http.StatusPreconditionFailed {
+			return o.deleteReplacedPlain(ctx, cur, resp)
+		}
+	case next == nil || isMarker(next.header):
+		resp = o.next.Serve(ctx, o.req)
+	default:
+		resp = o.replacePlain(ctx, next)
+	}
+	if !resp.OK() && resp.Status != http.StatusNotFound {
+		return resp
+	}
+	errResp = o.deleteVersions(ctx, []swift.Timestamp{cur.ID}, resp.Header) // a PUT may be about to archive it
+	if errResp == nil && o.conditional() {
+		errResp = o.dropTentativeNulls(ctx, began)
+	}
+	// The DELETE may have removed the link of a concurrent PUT, which a retry would not restore.
+	if failed := o.repairLink(ctx); errResp == nil {
+		errResp = failed
+	} else if failed != nil {
+		failed.Discard()
+	}
+	if errResp != nil {
+		resp.Discard()
+		return errResp
+	}
+	return resp
+}
+
+// deleteReplacedPlain continues a conditional DELETE that got resp, a 404 or 412, for the plain object cur.
+// A concurrent write may have archived the object, and the condition then applies to the copy.
+func (o *objectRequest) deleteReplacedPlain(ctx context.Context, cur versioned.Current, resp *web.Response) *web.Response {
+	now, errResp := o.loadCurrent(ctx)
+	if errResp == nil && now.Plain && now.Written == cur.Written && resp.Status == http.StatusPreconditionFailed {
+		return resp
+	}
+	switch resp.Discard(); {
+	case errResp != nil:
+		return errResp
+	case now.Plain && now.Written != cur.Written: // the condition has not been evaluated on the new null version
+		conflict := web.NewResponse(http.StatusConflict)
+		conflict.Header.Set(swift.BackendCondition, "conflict")
+		return conflict
+	}
+	return o.deleteAndRelink(ctx, cur.ID)
+}
+
+// dropTentativeNulls removes the null markers of earlier conditional DELETEs, after another conditional
+// request has deleted the object that they were for.
+func (o *objectRequest) dropTentativeNulls(ctx context.Context, before swift.Timestamp) *web.Response {
+	stored, errResp := o.listNulls(ctx)
+	for _, id := range stored {
+		if errResp != nil {
+			break
+		}
+		head := o.head(ctx, id)
+		switch head.Discard(); {
+		case !head.OK() && head.Status != http.StatusNotFound:
+			errResp = web.NewResponse(http.StatusServiceUnavailable)
+		case isMarker(head.Header) && head.Header.Get(tentativeHeader) != "" && id.Before(before):
+			errResp = o.deleteVersions(ctx, []swift.Timestamp{id}, http.Header{})
+		}
+	}
+	return errResp
+}
+
+// replacePlain deletes a plain object by writing the link to the next version over it.
+func (o *objectRequest) replacePlain(ctx context.Context, next *storedVersion) *web.Response {
+	if errResp := o.prepareDelete(ctx, o.req); errResp != nil {
+		return errResp
+	}
+	for range maxRepairs {
+		cur, errResp := o.loadCurrent(ctx) // prepareDelete or a concurrent write has changed its timestamp
+		if errResp != nil {
+			return errResp
+		}
+		if !cur.Plain {
+			return web.NewResponse(http.StatusNotFound)
+		}
+		link := o.moveLink(ctx, cur, next)
+		link.Discard()
+		if link.Status == http.StatusCreated {
+			resp := web.NewResponse(http.StatusNoContent)
+			if v, ok := link.Header[swift.BackendReplacedUploadID]; ok {
+				resp.Header[swift.BackendReplacedUploadID] = v
+			}
+			return resp
+		}
+		if link.Status != http.StatusAccepted {
+			break
+		}
+	}
+	return web.NewResponse(http.StatusServiceUnavailable)
+}
+
+// markerHeader returns the header with which a delete marker is written.
+func (o *objectRequest) markerHeader(id swift.Timestamp, null bool) http.Header {
+	h := http.Header{"Content-Type": {archive.DeleteMarker}}
+	if null {
+		markNull(h, id)
+	}
+	o.markTentative(h)
+	maps.Copy(h, o.replicaMark())
+	return h
+}

@@ -1,0 +1,131 @@
+package versioning
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strings"
+
+	"apus/impl/lib/quorum"
+	"apus/impl/s3/replication"
+	"apus/impl/swift"
+	"apus/impl/swift/linkmeta"
+	"apus/impl/versioning/archive"
+	"apus/impl/web"
+)
+
+// This file has the steps of a write that both protocols share.
+
+// tentativeHeader marks versions that were written before their condition was evaluated, and
+// their links if those were written with swift.BackendVersionID.
+const tentativeHeader = "X-Object-Sysmeta-Versions-Conditional"
+
+// idJitter is the number of ticks over which ids are spread that cannot be taken from the clock.
+const idJitter = 256
+
+// versionUpload returns the PUT of the client's body as a version. The caller sets its Body.
+func (o *objectRequest) versionUpload(id swift.Timestamp) *web.Request {
+	put := o.mover.Request(o.req, http.MethodPut, o.version, o.versionPath(id))
+	put.Source, put.Logged = "", o.req.Logged // validate and log it as the client's own request
+	put.Unmetered = !o.req.Metered()
+	put.Verbatim = o.req.Verbatim
+	if o.req.Authorize != nil && archive.IsStaticSymlink(o.req.Header) {
+		put.Authorize = writesOnly(o.req.Authorize)
+	}
+	put.Header = withoutExpiry(o.req.Header)
+	put.Header.Set(swift.BackendAllowReservedNames, "true")
+	removeConditions(put.Header)
+	put.ContentLength, put.Phases, put.Footers = o.req.ContentLength, o.req.Phases, o.req.Footers
+	return put
+}
+
+// writesOnly returns an authorizer that allows a PUT and leaves other methods to the client's
+// authorizer. The symlink filter thereby reads a static symlink's target with the client's rights.
+func writesOnly(client web.Authorizer) web.Authorizer {
+	return func(ctx context.Context, req *web.Request) *web.Response {
+		if req.Method == http.MethodPut {
+			return nil
+		}
+		return client(ctx, req)
+	}
+}
+
+// withoutExpiry returns a copy of h without expiry headers. Versions outlive their link.
+func withoutExpiry(h http.Header) http.Header {
+	h = h.Clone()
+	h.Del("X-Delete-At")
+	h.Del("X-Delete-After")
+	return h
+}
+
+func removeConditions(h http.Header) {
+	for _, name := range archive.Conditions() {
+		h.Del(name)
+	}
+	h.Del(swift.BackendVersionID)
+}
+
+// checkVersionWrite consumes the response to a version write. It returns the error response
+// for the client, or nil on success.
+func (o *objectRequest) checkVersionWrite(resp *web.Response) *web.Response {
+	if resp.Status == http.StatusNotFound {
+		resp.Discard()
+		if o.req.Meta.StrictContainers { // the bucket is being deleted, its versions container first
+			return web.NewResponse(http.StatusServiceUnavailable)
+		}
+		return missingVersionsContainer()
+	}
+	if errResp := translateError(resp); errResp != nil {
+		return errResp
+	}
+	resp.Discard()
+	return nil
+}
+
+// superseded returns the response to a PUT that can only succeed with a later timestamp.
+func superseded() *web.Response {
+	resp := web.NewResponse(http.StatusServiceUnavailable)
+	resp.Header.Set(quorum.SupersededHeader, "true")
+	return resp
+}
+
+// nonLinkHeaders are the headers of an object that its link must not have.
+var nonLinkHeaders = [...]string{
+	"Etag", "X-If-Delete-At", linkmeta.AccountHeader, "X-Object-Manifest", "X-Static-Large-Object", sloEtag, sloSize,
+}
+
+// target holds the attributes of a version that its link records.
+type target struct {
+	id                       swift.Timestamp
+	etag, bytes, contentType string
+	existed                  bool // an earlier request wrote the version, and may have made it current
+	repeatable               bool // a retry has the same timestamp, and so would lose to a tombstone
+}
+
+// targetOf returns the link target for an existing version, and sets the S3 metadata and the ETag
+// for container listings in the link's header.
+func targetOf(v *storedVersion, link http.Header) target {
+	for name, values := range v.header {
+		if strings.HasPrefix(name, "X-Object-Sysmeta-S3api-") || strings.HasPrefix(name, "X-Object-Sysmeta-Swift3-") {
+			link[name] = values // conditions on writes are evaluated against the link
+		}
+	}
+	if _, params, ok := strings.Cut(v.header.Get(linkmeta.ListingEtag), ";"); ok {
+		link.Set(linkmeta.ListingEtag, swift.EmptyMD5+";"+params) // such as the ETag that S3 shows
+	} else if etag := v.header.Get(sloEtag); etag != "" {
+		link.Set(linkmeta.ListingEtag, swift.EmptyMD5+"; slo_etag="+etag) // as in the PUT of a large object
+	}
+	// A link to a static symlink must name the ETag and size of that symlink's target.
+	return target{
+		id: v.id, etag: cmp.Or(v.header.Get(linkmeta.EtagHeader), web.BareETag(v.header.Get("Etag"))), contentType: v.header.Get("Content-Type"),
+		bytes: cmp.Or(v.header.Get(linkmeta.BytesHeader), v.header.Get(sloSize), formatLength(v.size)),
+	}
+}
+
+// replicaMark returns the header of a delete marker that another cluster has sent, which keeps it from being sent back. It is nil for any other.
+func (o *objectRequest) replicaMark() http.Header {
+	if !o.req.Meta.Replica {
+		return nil
+	}
+	return http.Header{replication.MarkSysmeta: {replication.Replica}}
+}
