@@ -1,11 +1,28 @@
 // Package versioning implements object versioning. Every PUT and DELETE in a container with
 // X-Versions-Enabled creates a version with its own id, which can be listed, read, deleted and
-// made current again. Package versioned defines how versions are stored.
+// made current again.
+//
+// Package versioned defines how versions are stored. Package listing builds the listings. Package bucket enables
+// versioning and deletes buckets. Below, c is a container with versioning.
+//
+// # Two protocols
+//
+// Filter.serveKey chooses one of two protocols for each request to a key. Neither calls the other.
+//
+//   - strongRequest, in the files strong*.go, commits each write in the key's record.
+//   - eventualRequest, in the files eventual*.go, writes the version and the link one after the other. It serves
+//     every key that has no record.
+//
+// The other files hold what both need: the reads of a key, which follow the same links in either protocol, and the
+// headers of versions and links. These are the methods of objectRequest.
+//
+// Apart from serveKey, the strong protocol is entered in these places: postVersion and whileUnversioned from
+// serveObject, keyReader.Finisher from listings, and [Collector] and [Finisher] from daemons.
 //
 // # S3
 //
 // Requests with web.Meta.S3Versioning get Amazon's semantics on the same storage: deleting the
-// current version makes the next one current (relink.go), the null version keeps its id and a
+// current version makes the next one current, the null version keeps its id and a
 // DELETE with versioning suspended writes a null delete marker (null.go), and listings page as
 // ListObjectVersions does (package listing).
 //

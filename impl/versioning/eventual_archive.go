@@ -18,7 +18,7 @@ import (
 
 // archiveCurrent archives the current object if it is a plain one, and returns the state that
 // it found. It returns an error response if the client's request must not proceed.
-func (o *objectRequest) archiveCurrent(ctx context.Context) (versioned.Current, *web.Response) {
+func (o *eventualRequest) archiveCurrent(ctx context.Context) (versioned.Current, *web.Response) {
 	for range maxRepairs {
 		cur, errResp := o.archiveOnce(ctx)
 		if errResp != nil || !cur.Plain {
@@ -38,7 +38,7 @@ func (o *objectRequest) archiveCurrent(ctx context.Context) (versioned.Current, 
 	return versioned.Current{}, web.NewResponse(http.StatusServiceUnavailable)
 }
 
-func (o *objectRequest) archiveOnce(ctx context.Context) (versioned.Current, *web.Response) {
+func (o *eventualRequest) archiveOnce(ctx context.Context) (versioned.Current, *web.Response) {
 	cur, superseded, errResp := o.archive(ctx, copyPlan{order: asOriginal})
 	if errResp == nil && !superseded && cur.Plain && o.s3() && cur.Modified != cur.Written {
 		// The metadata of an earlier copy, such as the mark that Object Lock sets on replacing it, outlasts older data.
@@ -78,7 +78,7 @@ type copyPlan struct {
 }
 
 // planSecondCopy returns the plan for replacing what head describes: a copy, a tombstone or nothing.
-func (o *objectRequest) planSecondCopy(head *web.Response) copyPlan {
+func (o *eventualRequest) planSecondCopy(head *web.Response) copyPlan {
 	now, stored := o.mover.Now(), o.parseCurrent(head).Modified
 	switch rival := head.OK() && !o.lockedBucket; {
 	case rival && stored.IsRewrite():
@@ -96,7 +96,7 @@ func (o *objectRequest) planSecondCopy(head *web.Response) copyPlan {
 
 // archiveAgain replaces the copy or tombstone that is stored under id. It chooses the timestamp before it reads
 // the object: a deletion of the null version that the read misses is then later, however slow the copy is.
-func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (cur versioned.Current, superseded bool, errResp *web.Response) {
+func (o *eventualRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (cur versioned.Current, superseded bool, errResp *web.Response) {
 	head := o.head(ctx, id)
 	if head.Discard(); !head.OK() && head.Status != http.StatusNotFound {
 		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
@@ -112,7 +112,7 @@ func (o *objectRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (c
 
 // archive copies a plain current object to the versions container. The plan applies to S3, for which
 // superseded reports that the copy has lost to another write.
-func (o *objectRequest) archive(ctx context.Context, plan copyPlan) (cur versioned.Current, superseded bool, errResp *web.Response) {
+func (o *eventualRequest) archive(ctx context.Context, plan copyPlan) (cur versioned.Current, superseded bool, errResp *web.Response) {
 	opened := o.mover.Now()
 	current := o.mover.Open(ctx, o.req, o.version, o.path)
 	if current.Status == http.StatusNotFound {
@@ -168,7 +168,7 @@ func (o *objectRequest) archive(ctx context.Context, plan copyPlan) (cur version
 // copyTimestamp returns the timestamp for the archived copy of a plain object. Two copies with different metadata
 // get different offsets, or the replicas could disagree for good. An erasure-coded object without an offset gets
 // none, because Python Swift before 2.37.1 can rebuild a corrupt fragment of one that has.
-func (o *objectRequest) copyTimestamp(cur versioned.Current, opened swift.Timestamp) swift.Timestamp {
+func (o *eventualRequest) copyTimestamp(cur versioned.Current, opened swift.Timestamp) swift.Timestamp {
 	if o.coded && cur.Written.Offset() == 0 {
 		return cur.Written
 	}
@@ -189,7 +189,7 @@ func secondCopyTimestamp(stamp, first, written swift.Timestamp) swift.Timestamp 
 // updateLockedCopy gives the locked version id, which cannot be replaced, the tags, ACL and lifecycle marks of the object with
 // header h. It returns 503 unless both have the same data. The proxy adds the object's lock to that version before it
 // replaces the object.
-func (o *objectRequest) updateLockedCopy(ctx context.Context, id swift.Timestamp, h http.Header) *web.Response {
+func (o *eventualRequest) updateLockedCopy(ctx context.Context, id swift.Timestamp, h http.Header) *web.Response {
 	head := o.head(ctx, id)
 	if head.Discard(); !head.OK() || web.BareETag(head.Header.Get("Etag")) != web.BareETag(h.Get("Etag")) {
 		return web.NewResponse(http.StatusServiceUnavailable)

@@ -16,7 +16,7 @@ import (
 
 // markTentative sets tentativeHeader in a version's header h if the write is conditional, and
 // clears it otherwise.
-func (o *objectRequest) markTentative(h http.Header) {
+func (o *eventualRequest) markTentative(h http.Header) {
 	if h.Del(tentativeHeader); o.conditional() {
 		h.Set(tentativeHeader, "true")
 	}
@@ -24,7 +24,7 @@ func (o *objectRequest) markTentative(h http.Header) {
 
 // conditional reports whether the write has conditions. They apply to the link and not to the version,
 // which is written first and must be removed if the link is rejected.
-func (o *objectRequest) conditional() bool { return archive.Conditional(o.req.Header) }
+func (o *eventualRequest) conditional() bool { return archive.Conditional(o.req.Header) }
 
 const (
 	// maxClockWait is how long a conditional write waits for this proxy's clock to pass the
@@ -35,7 +35,7 @@ const (
 // orderAfter chooses the id of a conditional write's version, which must be newer than the object
 // on which the condition holds. The proxy app refuses the link if it is not, so the id has to be
 // after cur even if another proxy's clock is ahead.
-func (o *objectRequest) orderAfter(ctx context.Context, cur versioned.Current) {
+func (o *eventualRequest) orderAfter(ctx context.Context, cur versioned.Current) {
 	lead := cur.Modified.Time().Sub(o.mover.Clock.Now())
 	if given, err := swift.ParseTimestamp(o.req.Header.Get("X-Timestamp")); err == nil {
 		if lead <= maxClockWait || given.After(cur.Modified) { // otherwise retries would be refused until the clock has caught up
@@ -58,7 +58,7 @@ func (o *objectRequest) orderAfter(ctx context.Context, cur versioned.Current) {
 // rollBackVersion removes a version whose link was definitely rejected. If the outcome is
 // unknown, the version is kept, because it may be current. It returns the response for the
 // client: resp, or 503 if a rejected version may remain.
-func (o *objectRequest) rollBackVersion(ctx context.Context, id swift.Timestamp, resp *web.Response) *web.Response {
+func (o *eventualRequest) rollBackVersion(ctx context.Context, id swift.Timestamp, resp *web.Response) *web.Response {
 	switch resp.Status {
 	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound,
 		http.StatusConflict, http.StatusPreconditionFailed, http.StatusNotImplemented:
@@ -70,7 +70,7 @@ func (o *objectRequest) rollBackVersion(ctx context.Context, id swift.Timestamp,
 
 // removeUnlinked removes a version or delete marker that this request has stored and has not made
 // current. It returns resp, or 503 if the version may remain.
-func (o *objectRequest) removeUnlinked(ctx context.Context, id swift.Timestamp, resp *web.Response) *web.Response {
+func (o *eventualRequest) removeUnlinked(ctx context.Context, id swift.Timestamp, resp *web.Response) *web.Response {
 	r := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
 	r.Header.Set(swift.BackendAllowReservedNames, "true")
 	objectlock.RollBack(r.Header)

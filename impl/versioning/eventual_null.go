@@ -30,7 +30,7 @@ const (
 // confirmNullRow returns 503 unless every later listNulls finds the null version that has just been
 // stored under id. It waits for the row, because object servers respond after container_update_timeout
 // even if the update is still in progress.
-func (o *objectRequest) confirmNullRow(ctx context.Context, id swift.Timestamp) *web.Response {
+func (o *eventualRequest) confirmNullRow(ctx context.Context, id swift.Timestamp) *web.Response {
 	for delay := firstRowDelay; ; delay *= 2 {
 		if missing, errResp := o.lacksNullRow(ctx, id); !missing {
 			return errResp
@@ -42,7 +42,7 @@ func (o *objectRequest) confirmNullRow(ctx context.Context, id swift.Timestamp) 
 }
 
 // lacksNullRow reports whether the null version id needs a row that no container replica has yet.
-func (o *objectRequest) lacksNullRow(ctx context.Context, id swift.Timestamp) (bool, *web.Response) {
+func (o *eventualRequest) lacksNullRow(ctx context.Context, id swift.Timestamp) (bool, *web.Response) {
 	name := versioned.Name(o.path.Object, id)
 	req := o.mover.Request(o.req, http.MethodGet, "v1", swift.Path{Account: o.path.Account, Container: o.hidden})
 	req.SetQuery(url.Values{"prefix": {name}})
@@ -59,7 +59,7 @@ func (o *objectRequest) lacksNullRow(ctx context.Context, id swift.Timestamp) (b
 
 // deleteVersions deletes noncurrent versions with pre-authorized requests. It reports in h
 // which multipart upload has lost its object.
-func (o *objectRequest) deleteVersions(ctx context.Context, ids []swift.Timestamp, h http.Header) *web.Response {
+func (o *eventualRequest) deleteVersions(ctx context.Context, ids []swift.Timestamp, h http.Header) *web.Response {
 	for _, id := range ids {
 		req := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
 		if objectlock.BypassesGovernance(o.req.Header) {
@@ -80,7 +80,7 @@ func (o *objectRequest) deleteVersions(ctx context.Context, ids []swift.Timestam
 // dropHiddenNulls removes all null versions except the key's visible one, whose id it returns.
 // It must run before that one is archived or deleted, or a hidden one could take its place. A request
 // that may still be refused must set keepNewer, because a newer one can belong to a DELETE in progress.
-func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur versioned.Current, keepNewer bool) (id swift.Timestamp, droppedNewer bool, errResp *web.Response) {
+func (o *eventualRequest) dropHiddenNulls(ctx context.Context, cur versioned.Current, keepNewer bool) (id swift.Timestamp, droppedNewer bool, errResp *web.Response) {
 	stored, errResp := o.listNulls(ctx)
 	if errResp != nil {
 		return id, false, errResp
@@ -112,7 +112,7 @@ func (o *objectRequest) dropHiddenNulls(ctx context.Context, cur versioned.Curre
 }
 
 // deleteNull deletes the null version or null delete marker for S3.
-func (o *objectRequest) deleteNull(ctx context.Context) *web.Response {
+func (o *eventualRequest) deleteNull(ctx context.Context) *web.Response {
 	ctx = context.WithoutCancel(ctx)
 	cur, errResp := o.loadCurrent(ctx)
 	if errResp != nil {
@@ -146,7 +146,7 @@ func (o *objectRequest) deleteNull(ctx context.Context) *web.Response {
 }
 
 // deletePlain deletes a null version that is stored under the object's own name.
-func (o *objectRequest) deletePlain(ctx context.Context, cur versioned.Current) *web.Response {
+func (o *eventualRequest) deletePlain(ctx context.Context, cur versioned.Current) *web.Response {
 	next, errResp := o.newest(ctx, cur, cur.ID)
 	if errResp != nil {
 		return errResp
@@ -188,7 +188,7 @@ func (o *objectRequest) deletePlain(ctx context.Context, cur versioned.Current) 
 
 // deleteReplacedPlain continues a conditional DELETE that got resp, a 404 or 412, for the plain object cur.
 // A concurrent write may have archived the object, and the condition then applies to the copy.
-func (o *objectRequest) deleteReplacedPlain(ctx context.Context, cur versioned.Current, resp *web.Response) *web.Response {
+func (o *eventualRequest) deleteReplacedPlain(ctx context.Context, cur versioned.Current, resp *web.Response) *web.Response {
 	now, errResp := o.loadCurrent(ctx)
 	if errResp == nil && now.Plain && now.Written == cur.Written && resp.Status == http.StatusPreconditionFailed {
 		return resp
@@ -206,7 +206,7 @@ func (o *objectRequest) deleteReplacedPlain(ctx context.Context, cur versioned.C
 
 // dropTentativeNulls removes the null markers of earlier conditional DELETEs, after another conditional
 // request has deleted the object that they were for.
-func (o *objectRequest) dropTentativeNulls(ctx context.Context, before swift.Timestamp) *web.Response {
+func (o *eventualRequest) dropTentativeNulls(ctx context.Context, before swift.Timestamp) *web.Response {
 	stored, errResp := o.listNulls(ctx)
 	for _, id := range stored {
 		if errResp != nil {
@@ -224,7 +224,7 @@ func (o *objectRequest) dropTentativeNulls(ctx context.Context, before swift.Tim
 }
 
 // replacePlain deletes a plain object by writing the link to the next version over it.
-func (o *objectRequest) replacePlain(ctx context.Context, next *storedVersion) *web.Response {
+func (o *eventualRequest) replacePlain(ctx context.Context, next *storedVersion) *web.Response {
 	if errResp := o.prepareDelete(ctx, o.req); errResp != nil {
 		return errResp
 	}
@@ -253,7 +253,7 @@ func (o *objectRequest) replacePlain(ctx context.Context, next *storedVersion) *
 }
 
 // markerHeader returns the header with which a delete marker is written.
-func (o *objectRequest) markerHeader(id swift.Timestamp, null bool) http.Header {
+func (o *eventualRequest) markerHeader(id swift.Timestamp, null bool) http.Header {
 	h := http.Header{"Content-Type": {archive.DeleteMarker}}
 	if null {
 		markNull(h, id)

@@ -17,7 +17,7 @@ import (
 )
 
 // put stores the client's object as a version and links to it.
-func (o *objectRequest) put(ctx context.Context) *web.Response {
+func (o *eventualRequest) put(ctx context.Context) *web.Response {
 	// Expiry applies to the link. Validate it first, so that an invalid value leaves no
 	// version behind.
 	if err := expiry.NormalizeHeaders(o.req.Header.Clone(), o.mover.Now(), false); err != nil {
@@ -95,7 +95,7 @@ func (c *countingBody) Read(p []byte) (int, error) {
 
 // putVersion stores the client's body as a version. It calls onSent once the body has been
 // read.
-func (o *objectRequest) putVersion(ctx context.Context, id swift.Timestamp, onSent func() bool) (target, *web.Response) {
+func (o *eventualRequest) putVersion(ctx context.Context, id swift.Timestamp, onSent func() bool) (target, *web.Response) {
 	put := o.versionUpload(id)
 	o.markTentative(put.Header)
 	body := &countingBody{Reader: o.req.Body, length: o.req.ContentLength, onComplete: onSent}
@@ -150,7 +150,7 @@ func hasETag(object http.Header, etag string) bool {
 
 // link makes a version current. The client's request becomes the PUT of the link, with the
 // client's metadata and permissions.
-func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
+func (o *eventualRequest) link(ctx context.Context, t target) *web.Response {
 	at, errResp := o.ensureTimestamp()
 	if errResp != nil {
 		return errResp
@@ -183,7 +183,7 @@ func (o *objectRequest) link(ctx context.Context, t target) *web.Response {
 }
 
 // setLinkHeaders sets the headers for the PUT of a link in h.
-func (o *objectRequest) setLinkHeaders(h http.Header, t target, at swift.Timestamp) {
+func (o *eventualRequest) setLinkHeaders(h http.Header, t target, at swift.Timestamp) {
 	to := o.versionPath(t.id)
 	h.Set("X-Timestamp", at.Internal())
 	h.Set("Content-Type", t.contentType)
@@ -203,7 +203,7 @@ func (t *target) addHeaders(resp *web.Response) *web.Response {
 }
 
 // delete writes a delete marker, then deletes the link. A null marker replaces the null version.
-func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
+func (o *eventualRequest) delete(ctx context.Context, null bool) *web.Response {
 	hasTimestamp := o.req.Header.Get("X-Timestamp") != ""
 	cur, errResp := o.prepareMarker(ctx, null)
 	if errResp != nil {
@@ -248,7 +248,7 @@ func (o *objectRequest) delete(ctx context.Context, null bool) *web.Response {
 }
 
 // prepareMarker returns the current state, after archiving a plain object that the delete marker does not replace.
-func (o *objectRequest) prepareMarker(ctx context.Context, null bool) (versioned.Current, *web.Response) {
+func (o *eventualRequest) prepareMarker(ctx context.Context, null bool) (versioned.Current, *web.Response) {
 	if !null {
 		return o.archiveCurrent(ctx)
 	}
@@ -256,7 +256,7 @@ func (o *objectRequest) prepareMarker(ctx context.Context, null bool) (versioned
 }
 
 // putMarker writes the delete marker.
-func (o *objectRequest) putMarker(ctx context.Context, cur versioned.Current, null, hasTimestamp bool) (id swift.Timestamp, errResp *web.Response) {
+func (o *eventualRequest) putMarker(ctx context.Context, cur versioned.Current, null, hasTimestamp bool) (id swift.Timestamp, errResp *web.Response) {
 	if o.conditional() && !hasTimestamp {
 		o.orderAfter(ctx, cur)
 	} else if o.s3() && !hasTimestamp && cur.Modified.Ticks()+1 >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {
@@ -298,20 +298,20 @@ func (o *objectRequest) putMarker(ctx context.Context, cur versioned.Current, nu
 
 // ownsMarker reports whether the DELETE removes its marker if it is rejected. It must then not use a
 // marker that another request has stored. Other DELETEs keep theirs, which a concurrent one may share.
-func (o *objectRequest) ownsMarker(hasTimestamp bool) bool {
+func (o *eventualRequest) ownsMarker(hasTimestamp bool) bool {
 	return o.conditional() || o.s3() && hasTimestamp
 }
 
 // canShareMarker reports whether the version that another request has stored under id can serve as
 // this request's delete marker. The other request must not be conditional, or it could remove the marker again.
-func (o *objectRequest) canShareMarker(ctx context.Context, id swift.Timestamp) bool {
+func (o *eventualRequest) canShareMarker(ctx context.Context, id swift.Timestamp) bool {
 	head := o.head(ctx, id)
 	head.Discard()
 	return head.OK() && isMarker(head.Header) && head.Header.Get(tentativeHeader) == ""
 }
 
 // post updates the metadata of the link and, if the link targets a version, of that version.
-func (o *objectRequest) post(ctx context.Context) *web.Response {
+func (o *eventualRequest) post(ctx context.Context) *web.Response {
 	versionPost := o.mover.Request(o.req, http.MethodPost, o.version, o.path)
 	versionPost.Header = withoutExpiry(o.req.Header) // as the client sent them
 	versionPost.Header.Set(swift.BackendAllowReservedNames, "true")

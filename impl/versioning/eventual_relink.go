@@ -27,7 +27,7 @@ import (
 const restoredLinkAge = time.Hour
 
 // repairLink makes the newest version current, or removes the link if that is a delete marker.
-func (o *objectRequest) repairLink(ctx context.Context) *web.Response {
+func (o *eventualRequest) repairLink(ctx context.Context) *web.Response {
 	for range maxRepairs {
 		cur, errResp := o.loadCurrent(ctx)
 		if errResp != nil || cur.Plain {
@@ -52,7 +52,7 @@ func (o *objectRequest) repairLink(ctx context.Context) *web.Response {
 // checkLink runs after the link write of an S3 PUT or DELETE and repairs the link if needed.
 // That write may have lost to a request that had not seen the new version, or the version may
 // have been deleted before it became current.
-func (o *objectRequest) checkLink(ctx context.Context, id swift.Timestamp, lost bool) *web.Response {
+func (o *eventualRequest) checkLink(ctx context.Context, id swift.Timestamp, lost bool) *web.Response {
 	if !o.s3() {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (o *objectRequest) checkLink(ctx context.Context, id swift.Timestamp, lost 
 
 // linkIfNewest runs after the link of a Swift PUT has lost. The winner may be the deletion of an
 // older version, which has not seen this one.
-func (o *objectRequest) linkIfNewest(ctx context.Context, id swift.Timestamp) *web.Response {
+func (o *eventualRequest) linkIfNewest(ctx context.Context, id swift.Timestamp) *web.Response {
 	cur, errResp := o.loadCurrent(ctx)
 	if errResp != nil || cur.Plain {
 		return errResp
@@ -87,7 +87,7 @@ func (o *objectRequest) linkIfNewest(ctx context.Context, id swift.Timestamp) *w
 }
 
 // repairIfDeleted repairs the link if the version that it has just been moved to was deleted meanwhile.
-func (o *objectRequest) repairIfDeleted(ctx context.Context, id swift.Timestamp) *web.Response {
+func (o *eventualRequest) repairIfDeleted(ctx context.Context, id swift.Timestamp) *web.Response {
 	head := o.head(ctx, id)
 	switch head.Discard(); {
 	case head.OK():
@@ -100,7 +100,7 @@ func (o *objectRequest) repairIfDeleted(ctx context.Context, id swift.Timestamp)
 
 // linkOutranked runs after the Swift API has removed a link. If a POST had changed that link, the tombstone
 // also outranks the link of a PUT that began before the POST and has finished meanwhile.
-func (o *objectRequest) linkOutranked(ctx context.Context, removed versioned.Current) *web.Response {
+func (o *eventualRequest) linkOutranked(ctx context.Context, removed versioned.Current) *web.Response {
 	since := removed.Written
 	if since.IsMovedLink() { // a moved link may have taken over the time of a POST
 		since = removed.ID
@@ -134,7 +134,7 @@ func mayPrecede(c versioned.Current, want *storedVersion) bool {
 
 // relink replaces cur in one write so that it matches want. Losing to a newer write is not a
 // failure.
-func (o *objectRequest) relink(ctx context.Context, cur versioned.Current, want *storedVersion) *web.Response {
+func (o *eventualRequest) relink(ctx context.Context, cur versioned.Current, want *storedVersion) *web.Response {
 	switch {
 	case matches(cur, want):
 		return nil
@@ -150,7 +150,7 @@ func (o *objectRequest) relink(ctx context.Context, cur versioned.Current, want 
 }
 
 // moveLink writes a link to a version with a pre-authorized request.
-func (o *objectRequest) moveLink(ctx context.Context, cur versioned.Current, to *storedVersion) *web.Response {
+func (o *eventualRequest) moveLink(ctx context.Context, cur versioned.Current, to *storedVersion) *web.Response {
 	req := o.mover.Request(o.req, http.MethodPut, o.version, o.path)
 	swift.UseReserve(req.Header, swift.WholeReserve) // a full device must be able to delete the current version
 	if objectlock.BypassesGovernance(o.req.Header) {
@@ -170,7 +170,7 @@ func (o *objectRequest) moveLink(ctx context.Context, cur versioned.Current, to 
 // deleteChangesCurrent reports whether deleting a version changes the current version, or did
 // so in an earlier attempt that failed. If so, it also returns the version that should become
 // current.
-func (o *objectRequest) deleteChangesCurrent(ctx context.Context, cur versioned.Current, id swift.Timestamp) (next *storedVersion, changes bool, errResp *web.Response) {
+func (o *eventualRequest) deleteChangesCurrent(ctx context.Context, cur versioned.Current, id swift.Timestamp) (next *storedVersion, changes bool, errResp *web.Response) {
 	if !cur.Absent() && !cur.LinksTo(id) {
 		return nil, false, nil
 	}
@@ -201,7 +201,7 @@ func (o *objectRequest) deleteChangesCurrent(ctx context.Context, cur versioned.
 }
 
 // deleteAndRelink deletes a version or delete marker as S3 does: the next one becomes current.
-func (o *objectRequest) deleteAndRelink(ctx context.Context, id swift.Timestamp) *web.Response {
+func (o *eventualRequest) deleteAndRelink(ctx context.Context, id swift.Timestamp) *web.Response {
 	del := o.versionRequest(id)
 	if denial := o.mover.AuthorizeWrite(ctx, del); denial != nil {
 		return denial
@@ -230,7 +230,7 @@ func (o *objectRequest) deleteAndRelink(ctx context.Context, id swift.Timestamp)
 
 // moveLinkAway makes the next version current if id is current, so that the link never
 // dangles. A conditional delete may still be rejected, so its link is moved only afterwards.
-func (o *objectRequest) moveLinkAway(ctx context.Context, id swift.Timestamp) (moved bool, errResp *web.Response) {
+func (o *eventualRequest) moveLinkAway(ctx context.Context, id swift.Timestamp) (moved bool, errResp *web.Response) {
 	if o.conditional() {
 		return false, nil
 	}
@@ -253,7 +253,7 @@ func (o *objectRequest) moveLinkAway(ctx context.Context, id swift.Timestamp) (m
 
 // prepareDelete returns the error response that a DELETE would get. If there is none, no
 // object lock can reject the DELETE later.
-func (o *objectRequest) prepareDelete(ctx context.Context, del *web.Request) *web.Response {
+func (o *eventualRequest) prepareDelete(ctx context.Context, del *web.Request) *web.Response {
 	req := *del
 	req.Header = del.Header.Clone()
 	objectlock.Prepare(req.Header)
@@ -270,7 +270,7 @@ const maxHandoffTime = 24 * time.Hour
 
 // isGone reports whether the version or delete marker that cur names does not exist. A recent one with a link
 // has existed, and so needs a tombstone.
-func (o *objectRequest) isGone(ctx context.Context, cur versioned.Current) (bool, *web.Response) {
+func (o *eventualRequest) isGone(ctx context.Context, cur versioned.Current) (bool, *web.Response) {
 	resp := o.head(ctx, cur.ID)
 	if resp.Discard(); !resp.OK() && resp.Status != http.StatusNotFound {
 		return false, web.NewResponse(http.StatusServiceUnavailable)
@@ -282,7 +282,7 @@ func (o *objectRequest) isGone(ctx context.Context, cur versioned.Current) (bool
 // unlink removes a link with the client's permissions. If the client sent a condition or a
 // timestamp, that determines what is deleted; otherwise only the link that was read is
 // deleted.
-func (o *objectRequest) unlink(ctx context.Context, link versioned.Current) *web.Response {
+func (o *eventualRequest) unlink(ctx context.Context, link versioned.Current) *web.Response {
 	req := *o.req
 	req.Header = o.req.Header.Clone()
 	req.SetQuery(nil)
@@ -298,14 +298,14 @@ func (o *objectRequest) unlink(ctx context.Context, link versioned.Current) *web
 }
 
 // unlinkPreAuthorized removes a link with a pre-authorized request.
-func (o *objectRequest) unlinkPreAuthorized(ctx context.Context, link versioned.Current) *web.Response {
+func (o *eventualRequest) unlinkPreAuthorized(ctx context.Context, link versioned.Current) *web.Response {
 	req := o.mover.Request(o.req, http.MethodDelete, o.version, o.path)
 	req.Header.Del(swift.BackendAllowReservedNames)
 	return o.deleteObservedLink(ctx, req, link)
 }
 
 // deleteObservedLink deletes the link that was read. Any later write wins over its tombstone.
-func (o *objectRequest) deleteObservedLink(ctx context.Context, req *web.Request, link versioned.Current) *web.Response {
+func (o *eventualRequest) deleteObservedLink(ctx context.Context, req *web.Request, link versioned.Current) *web.Response {
 	req.Header.Set("X-Timestamp", swift.TombstoneAfter(link.Modified, o.mover.Clock.Now()).Internal())
 	resp := o.next.Serve(ctx, req)
 	if resp.Status != http.StatusNotFound && resp.Status != http.StatusConflict {
@@ -318,8 +318,9 @@ func (o *objectRequest) deleteObservedLink(ctx context.Context, req *web.Request
 }
 
 // forRepair returns a request that finishes the write of another client, and so needs no permit.
-func (o *objectRequest) forRepair() *objectRequest {
+func (o *eventualRequest) forRepair() *eventualRequest {
 	repair := *o
+	repair.objectRequest = new(*o.objectRequest)
 	repair.req = o.req.PreAuthorized(o.req.Method, o.req.Path, Source)
 	repair.req.Header = o.req.Header
 	return &repair

@@ -12,7 +12,7 @@ import (
 )
 
 // rewrite serves web.MethodRewrite. It returns 503 if the version is no longer the one that the caller has read.
-func (o *objectRequest) rewrite(ctx context.Context, id swift.Timestamp) *web.Response {
+func (o *eventualRequest) rewrite(ctx context.Context, id swift.Timestamp) *web.Response {
 	expected, err := swift.ParseTimestamp(o.req.Header.Get(RewriteHeader))
 	if err != nil {
 		return web.NewResponse(http.StatusServiceUnavailable)
@@ -41,7 +41,7 @@ func (o *objectRequest) rewrite(ctx context.Context, id swift.Timestamp) *web.Re
 }
 
 // storeAgain rewrites what is stored at a path, if it is the expected object.
-func (o *objectRequest) storeAgain(ctx context.Context, path swift.Path, expected func(*web.Response) bool) *web.Response {
+func (o *eventualRequest) storeAgain(ctx context.Context, path swift.Path, expected func(*web.Response) bool) *web.Response {
 	get := o.mover.Request(o.req, http.MethodGet, o.version, path)
 	get.RawQuery = "symlink=get"
 	if info.RequireMajority(get); path == o.path {
@@ -60,7 +60,7 @@ func (o *objectRequest) storeAgain(ctx context.Context, path swift.Path, expecte
 
 // storeCopy writes a stored object to a path. The target of a static symlink is not verified again, or a
 // link whose target has changed could be neither overwritten nor deleted.
-func (o *objectRequest) storeCopy(ctx context.Context, to swift.Path, from *web.Response, stamp swift.Timestamp) *web.Response {
+func (o *eventualRequest) storeCopy(ctx context.Context, to swift.Path, from *web.Response, stamp swift.Timestamp) *web.Response {
 	req := *o.req
 	req.Verbatim = req.Verbatim || archive.IsStaticSymlink(from.Header)
 	return o.mover.Store(ctx, &req, o.version, to, from, stamp)

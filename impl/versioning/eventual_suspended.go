@@ -49,7 +49,7 @@ func (r rival) refusal(repeatable bool) *web.Response {
 }
 
 // putSuspended stores a plain object, which replaces the null version wherever that is stored.
-func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
+func (o *eventualRequest) putSuspended(ctx context.Context) *web.Response {
 	replaced, errResp := o.loadCurrent(ctx)
 	if errResp != nil { // an object that cannot be read, such as without its root secret, can still be overwritten
 		errResp.Discard()
@@ -77,7 +77,7 @@ func (o *objectRequest) putSuspended(ctx context.Context) *web.Response {
 
 // dropNullsBefore removes the null versions that the write with the given response has replaced.
 // If it cannot, the client gets an error, and its retry removes them. replaced is the state before the write.
-func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp, replaced versioned.Current, resp *web.Response) *web.Response {
+func (o *eventualRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp, replaced versioned.Current, resp *web.Response) *web.Response {
 	stored, errResp := o.listNulls(ctx)
 	if errResp == nil && replaced.Plain && replaced.ID.Before(id) {
 		stored, errResp = o.addCopy(ctx, stored, replaced.ID)
@@ -95,7 +95,7 @@ func (o *objectRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp,
 // deleteUnlessRestored deletes replaced null versions. It fails if the Swift API has made one of them current,
 // and so has superseded the write. A restore reads the version after it has written the link, and this function
 // reads the link after it has deleted the version, so they cannot both succeed.
-func (o *objectRequest) deleteUnlessRestored(ctx context.Context, ids []swift.Timestamp, h http.Header) *web.Response {
+func (o *eventualRequest) deleteUnlessRestored(ctx context.Context, ids []swift.Timestamp, h http.Header) *web.Response {
 	if len(ids) == 0 {
 		return nil
 	}
@@ -117,7 +117,7 @@ func (o *objectRequest) deleteUnlessRestored(ctx context.Context, ids []swift.Ti
 
 // addCopy adds the id of a replaced plain object to the listed null versions if a failed write has archived
 // it, because the row of that copy may still be queued.
-func (o *objectRequest) addCopy(ctx context.Context, listed []swift.Timestamp, id swift.Timestamp) ([]swift.Timestamp, *web.Response) {
+func (o *eventualRequest) addCopy(ctx context.Context, listed []swift.Timestamp, id swift.Timestamp) ([]swift.Timestamp, *web.Response) {
 	if slices.Contains(listed, id) {
 		return listed, nil
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // serveVersionID serves requests with a version-id. Versioning need not be enabled now.
-func (o *objectRequest) serveVersionID(ctx context.Context, id string, at swift.Timestamp, enabled bool) *web.Response {
+func (o *eventualRequest) serveVersionID(ctx context.Context, id string, at swift.Timestamp, enabled bool) *web.Response {
 	switch {
 	case o.req.Method == http.MethodDelete && o.s3() && o.hidden != "":
 		return o.deleteForS3(ctx, at, id)
@@ -26,7 +26,7 @@ func (o *objectRequest) serveVersionID(ctx context.Context, id string, at swift.
 }
 
 // deleteForS3 deletes the version or delete marker that an S3 client names.
-func (o *objectRequest) deleteForS3(ctx context.Context, at swift.Timestamp, id string) (resp *web.Response) {
+func (o *eventualRequest) deleteForS3(ctx context.Context, at swift.Timestamp, id string) (resp *web.Response) {
 	if id == versioned.NullID {
 		resp = o.deleteNull(ctx)
 	} else {
@@ -37,7 +37,7 @@ func (o *objectRequest) deleteForS3(ctx context.Context, at swift.Timestamp, id 
 }
 
 // deleteVersion permanently removes a version, and the link if it targets that version.
-func (o *objectRequest) deleteVersion(ctx context.Context, at swift.Timestamp, id string) *web.Response {
+func (o *eventualRequest) deleteVersion(ctx context.Context, at swift.Timestamp, id string) *web.Response {
 	link, errResp := o.loadCurrent(ctx)
 	if errResp != nil {
 		return errResp
@@ -81,7 +81,7 @@ func (o *objectRequest) deleteVersion(ctx context.Context, at swift.Timestamp, i
 }
 
 // restore makes an old version the current one. Like any PUT, it archives a plain object if versioning is enabled.
-func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled bool) *web.Response {
+func (o *eventualRequest) restore(ctx context.Context, at swift.Timestamp, enabled bool) *web.Response {
 	if errResp := requireEmptyBody(o.req); errResp != nil {
 		return errResp
 	}
@@ -138,7 +138,7 @@ func (o *objectRequest) restore(ctx context.Context, at swift.Timestamp, enabled
 
 // undoRestore makes the previous version current again, because the restored one has been deleted concurrently,
 // by a request that may not have seen the link.
-func (o *objectRequest) undoRestore(ctx context.Context, restored swift.Timestamp, previous versioned.Current) *web.Response {
+func (o *eventualRequest) undoRestore(ctx context.Context, restored swift.Timestamp, previous versioned.Current) *web.Response {
 	cur, errResp := o.loadCurrent(ctx)
 	if errResp != nil || !cur.LinksTo(restored) && (!cur.Absent() || cur.Modified.DeletedAt() == cur.Modified) { // a newer write has won
 		return errResp
@@ -170,7 +170,7 @@ func (o *objectRequest) undoRestore(ctx context.Context, restored swift.Timestam
 
 // mayHaveLost reports whether v, which may be nil, belongs to a PUT or DELETE whose effect the restore's link has superseded.
 // A version can also be noncurrent because its tombstone was reclaimed or its condition failed, so such a one counts only if it is recent.
-func (o *objectRequest) mayHaveLost(v *storedVersion, previous versioned.Current) bool {
+func (o *eventualRequest) mayHaveLost(v *storedVersion, previous versioned.Current) bool {
 	if v == nil || !v.id.After(previous.Written) {
 		return false
 	}
@@ -182,7 +182,7 @@ func (o *objectRequest) mayHaveLost(v *storedVersion, previous versioned.Current
 const maxExpiryDelay = time.Hour
 
 // expiring reports whether a lifecycle rule may be about to delete the version with header h.
-func (o *objectRequest) expiring(h http.Header) bool {
+func (o *eventualRequest) expiring(h http.Header) bool {
 	at, err := swift.ParseTimestamp(h.Get(ExpiringHeader))
 	return err == nil && o.mover.Clock.Now().Sub(at.Time()) < maxExpiryDelay
 }

@@ -45,7 +45,7 @@ func TestOffsetsSuitTheReconciler(t *testing.T) {
 // A copy with later metadata wins, but not over a rewrite of the other copy.
 func TestCopyTimestamp(t *testing.T) {
 	uploaded := time.Unix(1_800_000_000, 0)
-	now, o := uploaded.Add(365*24*time.Hour), &objectRequest{}
+	now, o := uploaded.Add(365*24*time.Hour), &eventualRequest{}
 	opened := swift.TimestampOf(now)
 	for _, data := range []swift.Timestamp{swift.TimestampOf(uploaded), RewriteTimestamp(swift.TimestampOf(uploaded), now.Add(-time.Minute))} {
 		first := o.copyTimestamp(versioned.Current{Written: data, Modified: data}, opened)
@@ -58,7 +58,7 @@ func TestCopyTimestamp(t *testing.T) {
 
 // Two requests choose one timestamp for a second copy, and the tags change between their reads of the object.
 func TestSecondCopyWithLaterMetadataWins(t *testing.T) {
-	now, o := time.Unix(1_800_000_000, 0), &objectRequest{}
+	now, o := time.Unix(1_800_000_000, 0), &eventualRequest{}
 	upload, opened := swift.TimestampOf(now), swift.TimestampOf(now.Add(time.Minute))
 	rewrite := RewriteTimestamp(upload, now)
 	for data, chosen := range map[swift.Timestamp]swift.Timestamp{upload: swift.NewTimestamp(upload.Ticks()+1, 0), rewrite: rewrite.WithOffset(rewrite.Offset() + swift.OffsetStep)} {

@@ -8,11 +8,15 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"golang.org/x/sync/singleflight"
+
 	"apus/impl/assert"
 	"apus/impl/client/backend"
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/config"
+	"apus/impl/lib/groupcommit"
+	"apus/impl/lib/keylock"
 	"apus/impl/lib/quorum"
 	"apus/impl/queue/expiry"
 	"apus/impl/s3/replication"
@@ -32,6 +36,13 @@ import (
 // PositionHeader, in the response to a write, a majority read or a read of a version, has a value that changes with every write
 // to the key. A write with this header gets 412 unless the value is still the same. Only strong policies have it.
 const PositionHeader = "X-Backend-Versions-Position"
+
+// strongWrites is what the writes of one proxy share in strong policies.
+type strongWrites struct {
+	keys    keylock.Map // keeps this proxy's commits to one record from competing
+	copies  singleflight.Group
+	intents *groupcommit.Batcher[record.Intent]
+}
 
 // strongRequest is a request for a versioned key in a strong policy.
 type strongRequest struct {

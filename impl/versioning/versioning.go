@@ -5,18 +5,14 @@ import (
 	"net/http"
 	"strings"
 
-	"golang.org/x/sync/singleflight"
-
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/lib/groupcommit"
-	"apus/impl/lib/keylock"
 	"apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/swift/linkmeta"
-	"apus/impl/swift/objectlock"
 	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archive"
 	"apus/impl/versioning/listing"
@@ -64,9 +60,7 @@ type Filter struct {
 	policies *policy.Set
 	limits   *swift.Limits
 	idsAhead swift.Stamps // version ids that are ahead of the clock
-	keys     keylock.Map  // keeps this proxy's commits to one record from competing
-	copies   singleflight.Group
-	intents  *groupcommit.Batcher[record.Intent]
+	strongWrites
 }
 
 var _ web.Handler = (*Filter)(nil)
@@ -77,7 +71,10 @@ func New(next web.Handler, sw *config.Swift, clock host.Clock, intents *groupcom
 	mover := &archive.Mover{Next: next, Source: Source, MaxFileSize: sw.Limits.MaxFileSize, Reserved: true, Clock: clock}
 	guarded := linkGuard{next, mover}
 	lister := &listing.Lister{Next: guarded, Mover: mover, Limits: &sw.Limits}
-	return &Filter{next: guarded, mover: mover, lister: lister, policies: sw.Policies, limits: &sw.Limits, intents: intents}
+	return &Filter{
+		next: guarded, mover: mover, lister: lister, policies: sw.Policies, limits: &sw.Limits,
+		strongWrites: strongWrites{intents: intents},
+	}
 }
 
 // Serve handles account listings and container and object requests of the client API.
@@ -129,12 +126,7 @@ func (f *Filter) newRequest(client *web.Request, version string, path swift.Path
 			delete(req.Header, name)
 		}
 	}
-	o := &objectRequest{Filter: f, req: &req, version: version, path: path, hidden: bucket.VersionsContainer()}
-	if p := f.policies.ByIndex(bucket.PolicyIndex); p != nil {
-		o.coded = p.EC != nil
-	}
-	o.mayBeSuspended, o.lockedBucket = !enabled(bucket) || bucket.Unconfirmed, bucket.Sysmeta[objectlock.BucketKey] != ""
-	return o
+	return &objectRequest{Filter: f, req: &req, version: version, path: path, hidden: bucket.VersionsContainer()}
 }
 
 // enabled reports whether new writes to a bucket get version IDs.
@@ -155,34 +147,28 @@ func (f *Filter) serveKey(ctx context.Context, client *web.Request, version stri
 	at, errResp := o.parseVersionID(ctx, id)
 	if errResp != nil {
 		return errResp
-	} else if client.Method == http.MethodOptions && id != "" { // the response depends only on the container's settings
+	}
+	if client.Method == http.MethodOptions && id != "" { // the response depends only on the container's settings
 		return f.next.Serve(ctx, o.req)
 	}
-	switch s, errResp := o.strong(ctx, bucket); {
-	case errResp != nil:
+	s, errResp := o.strong(ctx, bucket)
+	if errResp != nil {
 		return errResp
-	case s != nil:
-		return s.serve(ctx, id, at)
-	case IsRewrite(client):
-		return o.rewrite(ctx, at)
-	case id != "":
-		return o.serveVersionID(ctx, id, at, enabled(bucket))
 	}
-	return o.serveCurrent(ctx, client, bucket)
+	if s != nil {
+		return s.serve(ctx, id, at)
+	}
+	return o.eventual(bucket).serve(ctx, client, id, at)
 }
 
 // objectRequest is a client's request for an object in a container that is or was versioned.
-// The header of req is a private copy.
+// The header of req is a private copy. Its methods are those that both protocols share.
 type objectRequest struct {
 	*Filter
 	req     *web.Request
 	version string // of the API
 	path    swift.Path
 	hidden  string // the versions container; empty if there never was one
-	// mayBeSuspended reports that a concurrent PUT may store a plain object.
-	mayBeSuspended bool
-	// coded and lockedBucket report that the container is erasure-coded, and that it has Object Lock.
-	coded, lockedBucket bool
 }
 
 // s3 reports whether the request gets Amazon's semantics.
