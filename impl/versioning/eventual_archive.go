@@ -96,7 +96,9 @@ func (o *eventualRequest) planSecondCopy(head *web.Response) copyPlan {
 
 // archiveAgain replaces the copy or tombstone that is stored under id. It chooses the timestamp before it reads
 // the object: a deletion of the null version that the read misses is then later, however slow the copy is.
-func (o *eventualRequest) archiveAgain(ctx context.Context, id swift.Timestamp) (cur versioned.Current, superseded bool, errResp *web.Response) {
+func (o *eventualRequest) archiveAgain(
+	ctx context.Context, id swift.Timestamp,
+) (cur versioned.Current, superseded bool, errResp *web.Response) {
 	head := o.head(ctx, id)
 	if head.Discard(); !head.OK() && head.Status != http.StatusNotFound {
 		return cur, false, web.NewResponse(http.StatusServiceUnavailable)
@@ -112,7 +114,9 @@ func (o *eventualRequest) archiveAgain(ctx context.Context, id swift.Timestamp) 
 
 // archive copies a plain current object to the versions container. The plan applies to S3, for which
 // superseded reports that the copy has lost to another write.
-func (o *eventualRequest) archive(ctx context.Context, plan copyPlan) (cur versioned.Current, superseded bool, errResp *web.Response) {
+func (o *eventualRequest) archive(
+	ctx context.Context, plan copyPlan,
+) (cur versioned.Current, superseded bool, errResp *web.Response) {
 	opened := o.mover.Now()
 	current := o.mover.Open(ctx, o.req, o.version, o.path)
 	if current.Status == http.StatusNotFound {

@@ -80,7 +80,9 @@ func (o *eventualRequest) deleteVersions(ctx context.Context, ids []swift.Timest
 // dropHiddenNulls removes all null versions except the key's visible one, whose id it returns.
 // It must run before that one is archived or deleted, or a hidden one could take its place. A request
 // that may still be refused must set keepNewer, because a newer one can belong to a DELETE in progress.
-func (o *eventualRequest) dropHiddenNulls(ctx context.Context, cur versioned.Current, keepNewer bool) (id swift.Timestamp, droppedNewer bool, errResp *web.Response) {
+func (o *eventualRequest) dropHiddenNulls(
+	ctx context.Context, cur versioned.Current, keepNewer bool,
+) (id swift.Timestamp, droppedNewer bool, errResp *web.Response) {
 	stored, errResp := o.listNulls(ctx)
 	if errResp != nil {
 		return id, false, errResp

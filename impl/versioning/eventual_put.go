@@ -256,7 +256,9 @@ func (o *eventualRequest) prepareMarker(ctx context.Context, null bool) (version
 }
 
 // putMarker writes the delete marker.
-func (o *eventualRequest) putMarker(ctx context.Context, cur versioned.Current, null, hasTimestamp bool) (id swift.Timestamp, errResp *web.Response) {
+func (o *eventualRequest) putMarker(
+	ctx context.Context, cur versioned.Current, null, hasTimestamp bool,
+) (id swift.Timestamp, errResp *web.Response) {
 	if o.conditional() && !hasTimestamp {
 		o.orderAfter(ctx, cur)
 	} else if o.s3() && !hasTimestamp && cur.Modified.Ticks()+1 >= swift.TimestampOf(o.mover.Clock.Now()).Ticks() {

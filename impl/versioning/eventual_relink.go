@@ -170,7 +170,9 @@ func (o *eventualRequest) moveLink(ctx context.Context, cur versioned.Current, t
 // deleteChangesCurrent reports whether deleting a version changes the current version, or did
 // so in an earlier attempt that failed. If so, it also returns the version that should become
 // current.
-func (o *eventualRequest) deleteChangesCurrent(ctx context.Context, cur versioned.Current, id swift.Timestamp) (next *storedVersion, changes bool, errResp *web.Response) {
+func (o *eventualRequest) deleteChangesCurrent(
+	ctx context.Context, cur versioned.Current, id swift.Timestamp,
+) (next *storedVersion, changes bool, errResp *web.Response) {
 	if !cur.Absent() && !cur.LinksTo(id) {
 		return nil, false, nil
 	}

@@ -77,7 +77,9 @@ func (o *eventualRequest) putSuspended(ctx context.Context) *web.Response {
 
 // dropNullsBefore removes the null versions that the write with the given response has replaced.
 // If it cannot, the client gets an error, and its retry removes them. replaced is the state before the write.
-func (o *eventualRequest) dropNullsBefore(ctx context.Context, id swift.Timestamp, replaced versioned.Current, resp *web.Response) *web.Response {
+func (o *eventualRequest) dropNullsBefore(
+	ctx context.Context, id swift.Timestamp, replaced versioned.Current, resp *web.Response,
+) *web.Response {
 	stored, errResp := o.listNulls(ctx)
 	if errResp == nil && replaced.Plain && replaced.ID.Before(id) {
 		stored, errResp = o.addCopy(ctx, stored, replaced.ID)
@@ -117,7 +119,9 @@ func (o *eventualRequest) deleteUnlessRestored(ctx context.Context, ids []swift.
 
 // addCopy adds the id of a replaced plain object to the listed null versions if a failed write has archived
 // it, because the row of that copy may still be queued.
-func (o *eventualRequest) addCopy(ctx context.Context, listed []swift.Timestamp, id swift.Timestamp) ([]swift.Timestamp, *web.Response) {
+func (o *eventualRequest) addCopy(
+	ctx context.Context, listed []swift.Timestamp, id swift.Timestamp,
+) ([]swift.Timestamp, *web.Response) {
 	if slices.Contains(listed, id) {
 		return listed, nil
 	}

@@ -78,7 +78,9 @@ func (o *objectRequest) listNulls(ctx context.Context) (ids []swift.Timestamp, e
 
 // chooseNull returns the id of the key's null version, given those in the versions container,
 // or zero if there is none.
-func (o *objectRequest) chooseNull(ctx context.Context, cur versioned.Current, stored []swift.Timestamp) (swift.Timestamp, *web.Response) {
+func (o *objectRequest) chooseNull(
+	ctx context.Context, cur versioned.Current, stored []swift.Timestamp,
+) (swift.Timestamp, *web.Response) {
 	switch {
 	case cur.Plain, cur.Linked && slices.Contains(stored, cur.ID):
 		return cur.ID, nil

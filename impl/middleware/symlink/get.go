@@ -18,7 +18,8 @@ import (
 func (f *filter) getLink(ctx context.Context, req *web.Request) *web.Response {
 	resp := f.next.Serve(ctx, req)
 	for _, name := range [...]struct{ stored, shown string }{
-		{linkmeta.StoredTarget, linkmeta.TargetHeader}, {linkmeta.StoredAccount, linkmeta.AccountHeader}, {linkmeta.StoredEtag, linkmeta.EtagHeader}, {linkmeta.StoredBytes, linkmeta.BytesHeader},
+		{linkmeta.StoredTarget, linkmeta.TargetHeader}, {linkmeta.StoredAccount, linkmeta.AccountHeader},
+		{linkmeta.StoredEtag, linkmeta.EtagHeader}, {linkmeta.StoredBytes, linkmeta.BytesHeader},
 	} {
 		if v, ok := resp.Header[name.stored]; ok {
 			resp.Header[name.shown] = v

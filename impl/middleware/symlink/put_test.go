@@ -83,7 +83,8 @@ func TestPutDynamic(t *testing.T) {
 		t.Fatalf("%+v", got)
 	}
 	for name, want := range map[string]string{
-		linkmeta.StoredTarget: "c%20/%C3%A4%3B", linkmeta.StoredAccount: "b", linkmeta.StoredEtag: "", linkmeta.StoredBytes: "", linkmeta.TargetHeader: "", linkmeta.AccountHeader: "", linkmeta.BytesHeader: "",
+		linkmeta.StoredTarget: "c%20/%C3%A4%3B", linkmeta.StoredAccount: "b", linkmeta.StoredEtag: "", linkmeta.StoredBytes: "",
+		linkmeta.TargetHeader: "", linkmeta.AccountHeader: "", linkmeta.BytesHeader: "",
 		"Content-Type":       "application/symlink",
 		linkmeta.ListingEtag: swift.EmptyMD5 + "; symlink_target=c%20/%C3%A4%3B; symlink_target_account=b",
 	} {

@@ -2,8 +2,8 @@
 // deleted objects. It chains two filters, one for each kind of versioning: first package
 // legacy (X-Versions-Location and X-History-Location), then package versioning
 // (X-Versions-Enabled), which package bucket wraps. A container uses at most one kind.
-// Package journal precedes both, because every
-// proxy has this filter, and the writes that reach it are still those of clients.
+// Package journal precedes both, because every proxy has this filter, and the writes that reach it
+// are still those of clients.
 package versionedwrites
 
 import (
