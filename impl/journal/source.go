@@ -5,9 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"apus/impl/client/info"
@@ -33,6 +35,17 @@ type listed struct {
 	Name   string
 	ID     string `json:"stored_id"` // empty for a plain object
 	Latest bool   `json:"is_latest"`
+}
+
+func (l listed) versionID() string { return cmp.Or(l.ID, nullVersion) }
+
+// mayFollow reports whether the version can be newer than an ID. The listing does not show the age of a plain object.
+func (l listed) mayFollow(id swift.Timestamp) bool {
+	if l.ID == "" {
+		return true
+	}
+	at, _ := swift.ParseTimestamp(l.ID) // zero if it is no timestamp
+	return at.After(id)
 }
 
 // listVersions reads a page of a bucket's versions from a majority. It is empty if the bucket is gone.
@@ -141,46 +154,80 @@ func (k sourceKey) version(ctx context.Context, id string) (v *version, isDelete
 }
 
 // versions returns, oldest first, the versions that follow one ID, up to and including another.
-func (k sourceKey) versions(ctx context.Context, after, until swift.Timestamp) (all []version, err error) {
-	query := url.Values{"prefix": {k.key.Object}}
-	if until != replica.Latest { // the listing would skip a plain object
-		query["marker"], query["version_marker"] = []string{k.key.Object}, []string{swift.NewTimestamp(until.Ticks()+1, 0).Internal()}
+func (k sourceKey) versions(ctx context.Context, after, until swift.Timestamp) ([]version, error) {
+	all, mayBeRestored, err := k.listedVersions(ctx, after, until)
+	if err != nil {
+		return nil, err
 	}
-	isHidden := false // the newest version is not the current one
-	for limit, more := 10, true; more; limit *= 10 {
-		query.Set("limit", fmt.Sprint(min(limit, k.listingLimit, pageSize)))
-		page, err := k.listVersions(ctx, k.base, k.key.Parent(), query)
-		if err != nil {
-			return nil, err
-		}
-		more, limit = len(page) > 0, min(limit, pageSize)
-		for i, row := range page {
-			id := cmp.Or(row.ID, nullVersion)
-			at, _ := swift.ParseTimestamp(id) // zero for a plain object
-			if isHidden = isHidden || i == 0 && !query.Has("marker") && !row.Latest; row.Name != k.key.Object || row.ID != "" && !at.After(after) {
-				more = false
-				break
-			}
-			v, _, err := k.version(ctx, id)
-			if err != nil {
-				return nil, err
-			}
-			if query["marker"], query["version_marker"] = []string{row.Name}, []string{id}; v != nil && v.At.After(after) {
-				v.Current = row.Latest && !v.Marker
-				all = append(all, *v)
-			}
-		}
-	}
-	if isHidden {
+	if mayBeRestored {
 		v, err := k.restored(ctx)
 		if err != nil {
 			return nil, err
-		} else if v != nil && v.At.After(after) {
+		}
+		if v != nil && v.At.After(after) {
 			all = append(all, *v)
 		}
 	}
 	slices.SortFunc(all, func(a, b version) int { return a.At.Compare(b.At) })
 	return slices.CompactFunc(all, func(a, b version) bool { return a.At == b.At }), nil
+}
+
+// listedVersions is the part of versions that the bucket's listing shows. mayBeRestored reports that the newest version
+// is not the current one, as after the Swift API has restored an older version.
+func (k sourceKey) listedVersions(ctx context.Context, after, until swift.Timestamp) (all []version, mayBeRestored bool, err error) {
+	isNewest := until == replica.Latest
+	for row, err := range k.listing(ctx, until) {
+		if err != nil {
+			return nil, false, err
+		}
+		if isNewest {
+			mayBeRestored = !row.Latest
+			isNewest = false
+		}
+		if row.Name != k.key.Object || !row.mayFollow(after) {
+			break
+		}
+		v, _, err := k.version(ctx, row.versionID())
+		if err != nil {
+			return nil, false, err
+		}
+		if v != nil && v.At.After(after) {
+			v.Current = row.Latest && !v.Marker
+			all = append(all, *v)
+		}
+	}
+	return all, mayBeRestored, nil
+}
+
+// listing yields the key's versions up to an ID, newest first, and then those of the keys that it is a prefix of.
+// Most callers stop early, so the pages begin small and grow.
+func (k sourceKey) listing(ctx context.Context, until swift.Timestamp) iter.Seq2[listed, error] {
+	return func(yield func(listed, error) bool) {
+		query := url.Values{"prefix": {k.key.Object}}
+		if until != replica.Latest { // with a marker, the listing would skip a plain object
+			query.Set("marker", k.key.Object)
+			query.Set("version_marker", swift.NewTimestamp(until.Ticks()+1, 0).Internal())
+		}
+		for limit := 10; ; limit = min(10*limit, pageSize) {
+			query.Set("limit", strconv.Itoa(min(limit, k.listingLimit)))
+			page, err := k.listVersions(ctx, k.base, k.key.Parent(), query)
+			if err != nil {
+				yield(listed{}, err)
+				return
+			}
+			if len(page) == 0 {
+				return
+			}
+			for _, row := range page {
+				if !yield(row, nil) {
+					return
+				}
+			}
+			last := page[len(page)-1]
+			query.Set("marker", last.Name)
+			query.Set("version_marker", last.versionID())
+		}
+	}
 }
 
 // restored returns the current version if the Swift API has restored it, and otherwise nil.
