@@ -67,7 +67,7 @@ var allowedInTests = []importRule{
 }
 
 // testHelpers are packages that only tests import, and that follow the rules for test files.
-var testHelpers = []string{"impl/s3/signature/signtest", "impl/versioning/archivetest"}
+var testHelpers = []string{"impl/journal/journaltest", "impl/s3/signature/signtest", "impl/versioning/archivetest"}
 
 // layerOf returns the position of a directory of impl in layers, or -1.
 func layerOf(dir string) int {

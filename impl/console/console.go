@@ -54,7 +54,6 @@ func NewForLab(env daemon.ConsoleEnv, account string, lab operations.Lab) (daemo
 		s3ACL: env.S3.Bool("s3_acl", false), routes: routes(), templates: sync.OnceValue(parseTemplates),
 	}
 	c.sessions.life = opts.SessionLife
-	env.Info.Provide(c.Service)
 	var err error
 	c.oidc, err = newOIDCLogin(env)
 	return c, err

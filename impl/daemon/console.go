@@ -13,7 +13,7 @@ import (
 
 	"apus/impl/config"
 	"apus/impl/host"
-	"apus/impl/middleware"
+	"apus/impl/iam"
 	"apus/impl/policy"
 	"apus/impl/web"
 )
@@ -75,13 +75,14 @@ type ConsoleEnv struct {
 	Proxy web.Handler
 	Port  func() int
 	// S3 holds the options of the s3api filter.
-	S3   *config.Section
-	Info *middleware.Capabilities
+	S3 *config.Section
 }
 
 // Console is a web console.
 type Console interface {
 	web.Handler
+	// Operations holds the actions on the cluster that the console's pages call through the proxy's IAM API.
+	iam.Operations
 	// Observe wraps the handler of the proxy's clients.
 	Observe(next web.Handler) web.Handler
 }
@@ -112,7 +113,7 @@ func (s *server) addConsole(filters []config.Part, direct, forClients web.Handle
 	}
 	env := ConsoleEnv{
 		Host: p.host, Options: readConsoleOptions(opts), SwiftDir: p.own.SwiftDir(), Policies: p.swift.Policies,
-		Proxy: direct, Port: func() int { return s.port }, Info: p.info,
+		Proxy: direct, Port: func() int { return s.port },
 	}
 	hasIAM := false
 	for _, f := range filters {
@@ -129,6 +130,7 @@ func (s *server) addConsole(filters []config.Part, direct, forClients web.Handle
 	if err != nil {
 		return nil, err
 	}
+	p.services.iam.AddOperations(console)
 	s.console = &consoleServer{at: readListenConfig(p.own, ip, int64(port)), http: web.NewServer(console, cfg)}
 	return console.Observe(forClients), nil
 }

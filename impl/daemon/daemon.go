@@ -66,11 +66,11 @@ type buildEnv struct {
 	log            *slog.Logger
 	newConnGrace   time.Duration
 	drainTimeout   time.Duration
-	reportsEvents  bool                                                        // the pipeline gets the filter of package journal, even without versioned_writes
+	journalsWrites bool                                                        // the pipeline gets the journaling filter, even without versioned_writes
 	front, between func(h *host.Host, kind Kind, next web.Handler) web.Handler // may be nil
 	outermost      []web.Filter                                                // see middleware.Env.WrapServer
 	filters        *middleware.Lifecycle                                       // of all the daemon's pipelines
-	info           *middleware.Capabilities                                    // of the last one
+	services       *services                                                   // of the last one
 	newConsole     func(ConsoleEnv) (Console, error)                           // may be nil
 	consoleAddress string
 	targetsAccount string

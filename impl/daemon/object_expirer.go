@@ -40,9 +40,9 @@ use = egg:swift#catch_errors
 `
 
 func buildObjectExpirer(p *buildEnv) (worker, error) {
-	p.reportsEvents = true
+	p.journalsWrites = true
 	client, proxy, err := p.internalClient(expirer.Agent)
-	if p.reportsEvents = false; err != nil {
+	if p.journalsWrites = false; err != nil {
 		return nil, err
 	}
 	x, err := expirer.New(p.host, p.swift, p.own, p.rings, client, p.events)

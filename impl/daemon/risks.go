@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"apus/impl/config"
-	"apus/impl/journal"
-	"apus/impl/middleware"
 	"apus/impl/storage/health"
 )
 
@@ -46,10 +44,9 @@ func (p *buildEnv) risks() (out []string) {
 // describeProxy returns a function that returns the proxy's current value of health.ProxyHeader.
 func (p *buildEnv) describeProxy(port int64) func() string {
 	names, risks := p.kind.Rings(p.swift.Policies), p.risks()
-	notifier := middleware.Provided[*journal.Service](p.info)
 	return func() string {
 		self := health.Proxy{Rings: map[string]int64{}, Risks: risks, Events: true}
-		for _, r := range notifier.Reports() {
+		for _, r := range p.services.targetReports() {
 			t := health.Target{Name: r.Name, Backlog: r.Backlog, Limit: r.Limit, Failing: r.Failing, LastError: r.LastError}
 			if !r.Failing && r.LastError != "" {
 				t.LastError = "since recovered: " + r.LastError

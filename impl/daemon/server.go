@@ -15,7 +15,6 @@ import (
 	"apus/impl/config"
 	"apus/impl/container"
 	"apus/impl/host"
-	"apus/impl/journal"
 	"apus/impl/middleware"
 	"apus/impl/middleware/all"
 	"apus/impl/middleware/apicheck"
@@ -161,8 +160,6 @@ func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, w
 		Host: p.host, Swift: p.swift, Info: middleware.NewCapabilities(), Events: p.events, Rings: p.rings, App: last.Options,
 		Lifecycle: p.filters, Risks: p.risks(), WrapServer: func(f web.Filter) { p.outermost = append(p.outermost, f) },
 	}
-	p.info = env.Info
-	env.Info.Provide(journal.AdminAccount(p.targetsAccount))
 	a, err := buildApp(p, last, env.Info)
 	if err != nil {
 		return nil, nil, err
@@ -174,9 +171,7 @@ func buildPipeline(p *buildEnv, filters []config.Part, last config.Part) (app, w
 	if a, ok := a.(interface{ VoterCache() *voterindex.Cache }); ok {
 		env.Voters = a.VoterCache()
 	}
-	if env.Proxy = handler; p.reportsEvents {
-		handler = journal.New(env)(handler)
-	}
+	env.Proxy = handler
 	handler, err = wrap(p, env, filters, handler)
 	if err != nil {
 		return nil, nil, err
@@ -352,6 +347,10 @@ func wrap(p *buildEnv, env *middleware.Env, filters []config.Part, inner web.Han
 	}
 	p.advice = slices.Concat(p.advice, pipelineAdvice(p.conf.Path, uses), anonymousAccountAdvice(p.conf.Path, filters))
 	handler, checkAt := inner, apiCheckIndex(filters)
+	p.services = &services{}
+	if p.journalsWrites {
+		handler = p.services.addJournal(env, handler)
+	}
 	for i, f := range slices.Backward(filters) {
 		own := *env
 		own.Before, own.After = uses[:i], uses[i+1:]
@@ -364,10 +363,11 @@ func wrap(p *buildEnv, env *middleware.Env, filters []config.Part, inner web.Han
 		if p.between != nil {
 			handler = p.between(p.host, p.kind, handler)
 		}
-		handler = filter(handler)
+		handler = p.services.add(f.Use, &own, filter(handler))
 		if i == checkAt {
 			handler = apicheck.New(env.Info)(handler)
 		}
 	}
+	p.services.connect(p.targetsAccount)
 	return handler, nil
 }

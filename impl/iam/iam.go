@@ -51,7 +51,6 @@ type Service struct {
 	host      *host.Host
 	proxy     web.Handler
 	rings     middleware.Rings
-	info      *middleware.Capabilities
 	keys      directory.Keyring // for tokens
 	allKeys   directory.Keyring // for records: keys, and then the retired ones
 	prefix    string            // of Swift accounts
@@ -67,6 +66,9 @@ type Service struct {
 	buckets   access.Settings
 	// writers queues the changes of each record. Tools make ten at once, for example to the index of groups.
 	writers keylock.Map
+	// configured is nil in a pipeline without tempauth.
+	configured middleware.ConfiguredUsers
+	operations []Operations
 }
 
 const (
@@ -89,7 +91,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	stale := opts.Seconds("outage_grace", 5*time.Minute)
 	s := &Service{
-		host: env.Host, proxy: env.Proxy, rings: env.Rings, info: env.Info, keys: readSecrets(opts, "secrets"), prefix: opts.ResellerPrefixes()[0],
+		host: env.Host, proxy: env.Proxy, rings: env.Rings, keys: readSecrets(opts, "secrets"), prefix: opts.ResellerPrefixes()[0],
 		tokenLife: opts.Seconds("token_life", 24*time.Hour), issuers: opts.List("oidc_issuers"), readyMade: readyMadePolicies(),
 		actions: actions(), container: opts.String("container", "records"),
 		records: newCache[directory.Name, record](stale, 256<<20), tokens: newCache[string, token](0, 32<<20), documents: newCache[string, []byte](stale, 16<<20),
@@ -104,7 +106,6 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	if s.transport, err = NewTransport(env.Host, opts.String("oidc_cafile", "")); err != nil {
 		return nil, err
 	}
-	env.Info.Provide(s)
 	env.Info.Register("iam", map[string]any{"revocation_seconds": MaxAge.Seconds(), "max_groups": MaxGroups})
 	return func(next web.Handler) web.Handler {
 		return &filter{s, next, &access.Gate{Next: next, Clock: env.Host.Clock}}
@@ -123,6 +124,9 @@ func readSecrets(opts *config.Section, option string) (keys directory.Keyring) {
 	}
 	return keys
 }
+
+// ServiceOf returns the service of a handler that [New] has built.
+func ServiceOf(handler web.Handler) *Service { return handler.(*filter).Service }
 
 // Keys returns the secrets that seal the records.
 func (s *Service) Keys() directory.Keyring { return s.allKeys }
@@ -250,18 +254,21 @@ func (f *filter) login(ctx context.Context, req *web.Request) *web.Response {
 	return resp
 }
 
+// SetConfiguredUsers tells the service about the users of tempauth. The daemon calls it before the first request.
+func (s *Service) SetConfiguredUsers(users middleware.ConfiguredUsers) { s.configured = users }
+
 // storageURL returns the scheme and host that tempauth would report.
 func (s *Service) storageURL(req *web.Request) string {
-	if users := middleware.Provided[middleware.ConfiguredUsers](s.info); users != nil {
-		return users.StorageURL(req)
+	if s.configured != nil {
+		return s.configured.StorageURL(req)
 	}
 	return req.HostURL()
 }
 
 // fingerprint returns a value that changes with the key and the groups of a user in the configuration, or "" if there is no such user.
 func (s *Service) fingerprint(name string) string {
-	if users := middleware.Provided[middleware.ConfiguredUsers](s.info); users != nil {
-		return users.Fingerprint(name)
+	if s.configured != nil {
+		return s.configured.Fingerprint(name)
 	}
 	return ""
 }

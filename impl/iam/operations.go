@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"apus/impl/iam/directory"
-	"apus/impl/middleware"
 	"apus/impl/s3/accesspolicy"
 	"apus/impl/s3/iamapi"
 )
@@ -22,6 +21,9 @@ type Operations interface {
 	// Run returns a result that JSON can encode, or an [*iamapi.Error]. by is the caller's ARN.
 	Run(ctx context.Context, action string, params url.Values, by string) (any, error)
 }
+
+// AddOperations adds actions to the service. The daemon calls it before the first request.
+func (s *Service) AddOperations(ops Operations) { s.operations = append(s.operations, ops) }
 
 // may reports whether the caller's ownership or policies allow an action.
 func (c *call) may(service, action string, on *directory.Record) bool {
@@ -51,7 +53,7 @@ func (c *call) getCallerIdentity() *result {
 			out.Actions = append(out.Actions, r.Action)
 		}
 	}
-	for _, ops := range middleware.AllProvided[Operations](c.info) {
+	for _, ops := range c.operations {
 		out.Actions = append(out.Actions, slices.DeleteFunc(ops.Actions(), func(action string) bool { return !c.mayOperate(ops, action) })...)
 	}
 	return out
@@ -59,7 +61,7 @@ func (c *call) getCallerIdentity() *result {
 
 // operate runs an action that IAM and STS lack.
 func (c *call) operate() (*result, error) {
-	all := middleware.AllProvided[Operations](c.info)
+	all := c.operations
 	i := slices.IndexFunc(all, func(ops Operations) bool { return slices.Contains(ops.Actions(), c.action) })
 	if i < 0 {
 		return nil, iamapi.Errorf("NotImplemented", "apus does not implement the action %.64q. It has users, groups, access keys, policies, roles and OIDC providers, "+

@@ -22,7 +22,7 @@ const (
 	maxStatus     = 1 << 20
 )
 
-// Status is what the proxy that last delivered the events of a target has recorded. It is also the lease.
+// Status is what the proxy that last held the lease of a target has recorded. It is also the lease.
 type Status struct {
 	// Holder names that proxy's process. It is empty once the queue is idle.
 	Holder string `json:"holder,omitempty"`
@@ -43,18 +43,18 @@ type Status struct {
 	Errors map[string]string `json:"errors,omitempty"`
 }
 
-func (s *Service) statusRequest(method, target string) *web.Request {
-	req := s.request(method, swift.Path{Account: swift.EventsAccount, Container: "status", Object: target})
-	swift.SetPolicyIndex(req.Header, queuePolicy)
+func (j *Journal) statusRequest(method, target string) *web.Request {
+	req := j.Request(method, swift.Path{Account: swift.EventsAccount, Container: "status", Object: target})
+	swift.SetPolicyIndex(req.Header, QueuePolicy)
 	req.Header.Set(swift.BackendUnlisted, "true")
 	return req
 }
 
-// readStatus returns the status of a target and its ETag, which is empty if there is none.
-func (s *Service) readStatus(ctx context.Context, target string) (status Status, etag string, err error) {
-	req := s.statusRequest(http.MethodGet, target)
+// ReadStatus returns the status of a target and its ETag, which is empty if there is none.
+func (j *Journal) ReadStatus(ctx context.Context, target string) (status Status, etag string, err error) {
+	req := j.statusRequest(http.MethodGet, target)
 	req.Header.Set("X-Newest", "true")
-	resp := s.proxy.Serve(ctx, req)
+	resp := j.proxy.Serve(ctx, req)
 	body, err := resp.ReadAll(maxStatus)
 	switch {
 	case resp.Status == http.StatusNotFound:
@@ -69,7 +69,7 @@ func (s *Service) readStatus(ctx context.Context, target string) (status Status,
 
 // lease is one proxy's view of the lease of a queue. One goroutine at a time uses it.
 type lease struct {
-	*Service
+	*Journal
 	target string
 	// etag is that of the status as it was last read or written, and unchanged the time since it first was.
 	etag      string
@@ -85,7 +85,7 @@ var errLeaseLost = errors.New("another proxy delivers the events")
 // acquire takes the lease if it is free or has expired, and returns the status that goes with it. A status that cannot be
 // read counts as unchanged, since only a write may end the doubt that a race has left.
 func (l *lease) acquire(ctx context.Context) (Status, error) {
-	status, etag, err := l.readStatus(ctx, l.target)
+	status, etag, err := l.ReadStatus(ctx, l.target)
 	if !l.watching || err == nil && etag != l.etag {
 		l.etag, l.unchanged, l.watching = etag, host.StartStopwatch(), true
 	}
@@ -97,7 +97,7 @@ func (l *lease) acquire(ctx context.Context) (Status, error) {
 
 // seize takes the lease from its holder, if that still gets nowhere.
 func (l *lease) seize(ctx context.Context) (Status, error) {
-	status, etag, err := l.readStatus(ctx, l.target)
+	status, etag, err := l.ReadStatus(ctx, l.target)
 	if err != nil || !status.invites() {
 		return status, errLeaseLost
 	}
@@ -115,7 +115,7 @@ func (l *lease) take(ctx context.Context, status Status, isKnown bool) (Status, 
 // write replaces the status, on the condition that it is unchanged. If the voters cannot decide that, it writes without a
 // condition: two holders only repeat events, but none would stop them.
 func (l *lease) write(ctx context.Context, status Status, conditional bool) error {
-	status.Beat = randomName()
+	status.Beat = RandomName()
 	body, _ := json.Marshal(status) // plain data
 	req := l.statusRequest(http.MethodPut, l.target)
 	req.Body, req.ContentLength = bytes.NewReader(body), int64(len(body))

@@ -1,59 +1,57 @@
 package journal
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 
 	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
-	"apus/impl/multipart"
 	"apus/impl/queue/rows"
-	"apus/impl/s3/notification"
 	"apus/impl/swift"
-	"apus/impl/versioning"
 	"apus/impl/versioning/archive"
 	"apus/impl/web"
 )
 
 const (
-	tokenSysmeta  = swift.EventToken
-	versionHeader = "X-Object-Version-Id"
-	storedHeader  = versioning.StoredHeader
-	nullVersion   = "null"
+	// VersionIDHeader has the ID of a version in a response.
+	VersionIDHeader = "X-Object-Version-Id"
+	// NullVersion is the ID of an object that was stored without versioning.
+	NullVersion = "null"
 )
 
-// object is the result of a HEAD.
-type object struct {
-	exists bool
-	// at is the timestamp of the data or the tombstone. It is zero if there is neither.
-	at     swift.Timestamp
-	header http.Header
-	size   int64
+// Object is the result of a HEAD.
+type Object struct {
+	Exists bool
+	// At is the timestamp of the data or the tombstone. It is zero if there is neither.
+	At     swift.Timestamp
+	Header http.Header
+	Size   int64
 }
 
-// keyReader reads a key and its versions from a majority.
-type keyReader struct {
-	*Service
-	key    swift.Path
+// KeyReader reads a key and its versions from a majority.
+type KeyReader struct {
+	Key swift.Path
+	// Base is the request whose lookups of the bucket all reads share.
+	Base *web.Request
+	// Incomplete reports that a primary has not responded to some read.
+	Incomplete bool
+
+	next   web.Handler
 	policy int
-	// base is the request whose lookups of the bucket all reads share. The first read creates it.
-	base *web.Request
-	// incomplete reports that a primary has not responded to some read.
-	incomplete bool
 }
 
-// head reads a version, or for "" what is stored under the key itself: a plain object or the link to a version. In a strong policy
+// NewKeyReader returns a reader for a key in a storage policy.
+func (j *Journal) NewKeyReader(key swift.Path, policy int) *KeyReader {
+	return &KeyReader{Key: key, Base: j.BaseRequest(), next: j.next, policy: policy}
+}
+
+// Head reads a version, or for "" what is stored under the key itself: a plain object or the link to a version. In a strong policy
 // it first finishes the key's last write.
-func (k *keyReader) head(ctx context.Context, version string) (object, error) {
-	if k.base == nil {
-		k.base = k.baseRequest()
-	}
-	req, query := k.base.PreAuthorized(http.MethodHead, "/v1"+k.key.String(), source), url.Values{"symlink": {"get"}}
+func (k *KeyReader) Head(ctx context.Context, version string) (Object, error) {
+	req, query := k.Base.PreAuthorized(http.MethodHead, "/v1"+k.Key.String(), LogSource), url.Values{"symlink": {"get"}}
 	if version != "" {
 		query.Set("version-id", version)
 	} else { // the bucket may be gone
@@ -65,50 +63,18 @@ func (k *keyReader) head(ctx context.Context, version string) (object, error) {
 	resp := k.next.Serve(ctx, req)
 	resp.Discard()
 	isGone := resp.Status == http.StatusNotFound || resp.Status == http.StatusBadRequest && version != "" // the bucket has no versions any more
-	if k.incomplete = k.incomplete || resp.Header[info.Incomplete] != nil; !resp.OK() && !isGone {
-		return object{}, rows.Unexpected(req, resp)
+	k.Incomplete = k.Incomplete || resp.Header[info.Incomplete] != nil
+	if !resp.OK() && !isGone {
+		return Object{}, rows.Unexpected(req, resp)
 	}
 	linksTo := resp.Header.Get("X-Symlink-Target")
 	if err := assert.Check(!strings.HasPrefix(swift.Unquote(linksTo), swift.Reserved), "the versioning filter has translated a link", linksTo); err != nil {
-		return object{}, err
+		return Object{}, err
 	}
-	return object{resp.OK(), metaupdate.DataTimestamp(resp.Header), resp.Header, resp.ContentLength}, nil
+	return Object{resp.OK(), metaupdate.DataTimestamp(resp.Header), resp.Header, resp.ContentLength}, nil
 }
 
-func isMarker(h http.Header) bool {
+// IsMarker reports whether a response describes a delete marker.
+func IsMarker(h http.Header) bool {
 	return h.Get(swift.BackendContentType) == archive.DeleteMarker || h.Get("Content-Type") == archive.DeleteMarker
-}
-
-func isBackdated(tombstone swift.Timestamp) bool { return tombstone.DeletedAt() != tombstone }
-
-// removalSequencer returns the sequencer for the deletion of a version. h is from the response to that, or to a later read.
-func (s *Service) removalSequencer(key swift.Timestamp, version string, h http.Header) string {
-	id, _ := swift.ParseTimestamp(version) // zero for the null version
-	commit, err := swift.ParseTimestamp(h.Get(versioning.PositionHeader))
-	if err != nil { // an eventual policy
-		commit = swift.TimestampOf(s.host.Clock.Now())
-	}
-	return notification.RemovalSequencer(key, id, commit)
-}
-
-// largeETag returns the ETag that clients see for the manifest of a large object, or "".
-func largeETag(h http.Header) string {
-	return cmp.Or(h.Get(multipart.ETagSysmeta), h.Get("X-Object-Sysmeta-Slo-Etag"))
-}
-
-func etagOf(h http.Header) string { return cmp.Or(largeETag(h), web.BareETag(h.Get("Etag"))) }
-
-// describe adds the properties of an object to its event. h is the header of its PUT, or of the response to a HEAD.
-func describe(e *notification.Event, h http.Header, size int64) {
-	if total, err := strconv.ParseInt(h.Get("X-Object-Sysmeta-Slo-Size"), 10, 64); err == nil {
-		size = total
-	}
-	e.Size, e.ETag, e.Metadata = &size, etagOf(h), map[string]string{}
-	e.ContentType, _, _ = strings.Cut(h.Get("Content-Type"), ";swift_bytes=")
-	e.ContentType = cmp.Or(e.ContentType, "application/octet-stream")
-	for name, values := range h {
-		if name, ok := strings.CutPrefix(name, "X-Object-Meta-"); ok && len(values) > 0 {
-			e.Metadata["X-Amz-Meta-"+strings.NewReplacer("=5F", "_", "=5f", "_").Replace(name)] = values[0] // s3api encodes underscores
-		}
-	}
 }

@@ -2,8 +2,6 @@ package journal
 
 import (
 	"context"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,130 +11,101 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/lib/groupcommit"
+	"apus/impl/lib/panics"
+	"apus/impl/lib/wake"
 	"apus/impl/queue/rows"
-	"apus/impl/s3/notification"
 	"apus/impl/swift"
 )
 
 const (
-	// laterPrefix begins the names of the doubts that wait for their next look. It sorts after the timestamps.
-	laterPrefix = "later/"
-	// retryPrefix begins the names of the events that were set aside. It sorts last.
-	retryPrefix = "retry/"
-	// queuePolicy is the storage policy of the queues.
-	queuePolicy = 0
-	// sealPurpose separates the keys of entries from those of other sealed values.
-	sealPurpose = "event"
+	// LaterPrefix begins the names of the doubts that wait for their next look. It sorts after the timestamps.
+	LaterPrefix = "later/"
+	// RetryPrefix begins the names of the events that were set aside. It sorts last.
+	RetryPrefix = "retry/"
+	// QueuePolicy is the storage policy of the queues.
+	QueuePolicy = 0
 	// maxStatusAge is how long writers use what a status says about the limit.
 	maxStatusAge = 2 * time.Second
 )
 
-// entry is the value of a row.
-type entry struct {
-	notification.Event
-	// Rule is nil in the queue of the listeners.
-	Rule *notification.Rule `json:"rule,omitempty"`
-	// Doubt is nil in a done row. In an open row, the event is only an intention.
-	Doubt *doubt `json:"doubt,omitempty"`
+// NewRow returns a row with a new name, which sorts by a time.
+func (j *Journal) NewRow(prefix string, at time.Time, value string) rows.Row {
+	name := prefix + swift.TimestampOf(at).Normal() + "/" + RandomName()
+	return rows.Row{Name: name, At: swift.TimestampOf(j.host.Clock.Now()), Value: value}
 }
 
-// encode returns the value of a row.
-func (s *Service) encode(e entry) string {
-	if e.Rule != nil && !e.Rule.IsMinIO() { // its records lack these
-		e.ContentType, e.Metadata, e.UserAgent = "", nil, ""
-	}
-	if s.Enabled() {
-		return base64.RawURLEncoding.EncodeToString(s.iam().Keys().Seal(sealPurpose, e))
-	}
-	e.ETag, e.Metadata = "", nil
-	text, _ := json.Marshal(e) // plain data
-	return base64.RawURLEncoding.EncodeToString(text)
-}
-
-// decode is the inverse of encode. The service must be enabled.
-func (s *Service) decode(r rows.Row) (e entry, err error) {
-	text, err := base64.RawURLEncoding.DecodeString(r.Value)
-	if err == nil && len(text) > 0 && text[0] == '{' {
-		err = json.Unmarshal(text, &e)
-	} else if err == nil {
-		err = s.iam().Keys().Open(sealPurpose, text, &e)
-	}
-	if err != nil {
-		return e, fmt.Errorf("cannot read a queued event: %w; keep former secrets in retired_secrets of [filter:iam], or discard the backlog", err)
-	}
-	return e, nil
-}
-
-// newRow returns a row with a new name, which sorts by a time.
-func (s *Service) newRow(prefix string, at time.Time, e entry) rows.Row {
-	return s.rowOf(prefix, at, s.encode(e))
-}
-
-func (s *Service) rowOf(prefix string, at time.Time, value string) rows.Row {
-	name := prefix + swift.TimestampOf(at).Normal() + "/" + randomName()
-	return rows.Row{Name: name, At: swift.TimestampOf(s.host.Clock.Now()), Value: value}
-}
-
-// queuedAt returns the time at which the row of a target was queued, or false for a doubt that has been moved.
-func queuedAt(r rows.Row) (time.Time, bool) {
-	first, _, _ := strings.Cut(strings.TrimPrefix(r.Name, retryPrefix), "/")
+// QueuedAt returns the time at which the row of an event was queued, or false for a doubt that has been moved.
+func QueuedAt(r rows.Row) (time.Time, bool) {
+	first, _, _ := strings.Cut(strings.TrimPrefix(r.Name, RetryPrefix), "/")
 	t, err := swift.ParseTimestamp(first)
 	return t.Time(), err == nil
 }
 
-// queue is the queue of a target, or that of the listeners.
-type queue struct {
+// DueBefore returns the name that divides a queue of events. New rows, and the doubts whose next look is due, precede it.
+func (j *Journal) DueBefore() string {
+	return LaterPrefix + swift.TimestampOf(j.host.Clock.Now()).Normal()
+}
+
+// Queue is the queue of a target, or that of the listeners.
+type Queue struct {
 	rows.Queue
+	journal *Journal
 	target  string // empty for the listeners
 	batcher groupcommit.Batcher[[]rows.Row]
-	// added tells the target's sender in this process about new rows.
-	added signal
+	// added tells the target's runner in this process about new rows.
+	added wake.Signal
 	mu    struct {
 		sync.Mutex
 		read      bool // age is valid
 		age       host.Stopwatch
 		isFull    bool
-		hasSender bool
+		hasRunner bool
 	}
 }
 
-// queue returns the queue of a target, or for "" that of the listeners.
-func (s *Service) queue(target string) *queue {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	q := s.mu.queues[target]
+// Queue returns the queue of a target.
+func (j *Journal) Queue(target string) *Queue {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	q := j.mu.queues[target]
 	if q == nil {
 		path := swift.Path{Account: swift.EventsAccount, Container: "listeners"}
 		if target != "" {
 			path.Container = "target-" + target
 		}
-		q = &queue{Proxy: s.proxy, NewRequest: s.request, Path: path, Majority: true, target: target, added: newSignal()}
-		s.mu.queues[target] = q
+		q = &Queue{Proxy: j.proxy, NewRequest: j.Request, Path: path, Majority: true, journal: j, target: target, added: wake.New()}
+		j.mu.queues[target] = q
 	}
 	return q
 }
 
-// store writes rows together with those of concurrent requests.
-func (s *Service) store(ctx context.Context, q *queue, list []rows.Row) error {
-	err := q.batcher.Add(ctx, list, func(ctx context.Context, all [][]rows.Row) error { return q.Store(ctx, slices.Concat(all...)...) })
-	if q.added.notify(); q.target == "" { // listeners have no promise, so they fail no write
-		s.warn(ctx, "cannot queue an event for listeners", err)
+// ListenerQueue returns the queue that the listeners of all proxies share.
+func (j *Journal) ListenerQueue() *Queue { return j.Queue("") }
+
+// Submit stores rows together with those of concurrent requests, and wakes the target's runner.
+func (q *Queue) Submit(ctx context.Context, list []rows.Row) error {
+	err := q.batcher.Add(ctx, list, func(ctx context.Context, all [][]rows.Row) error {
+		return q.Store(ctx, slices.Concat(all...)...)
+	})
+	q.added.Wake()
+	if q.target == "" { // listeners have no promise, so they fail no write
+		q.journal.Warn(ctx, "cannot queue an event for listeners", err)
 		return nil
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.mu.hasSender { // another proxy has just registered it
-		s.targetsChanged.notify()
+	if !q.mu.hasRunner { // another proxy has just registered the target
+		q.journal.ReloadTargets()
 	}
 	return err
 }
 
-// errFull marks the error for a write whose event would exceed the limit of a backlog.
-var errFull = errors.New("the backlog of event notifications is full")
+// ErrFull marks the error for a write whose event would exceed the limit of a backlog.
+var ErrFull = errors.New("the backlog of event notifications is full")
 
-// checkLimit returns an error if the status of a target says that its backlog is full. One caller at a time reads the status, and
+// CheckLimit returns an error if the status of a target says that its backlog is full. One caller at a time reads the status, and
 // the others use the last result.
-func (s *Service) checkLimit(ctx context.Context, q *queue) error {
+func (q *Queue) CheckLimit(ctx context.Context) error {
 	q.mu.Lock()
 	isFull, isStale := q.mu.isFull, !q.mu.read || q.mu.age.Elapsed() > maxStatusAge
 	if isStale {
@@ -144,7 +113,7 @@ func (s *Service) checkLimit(ctx context.Context, q *queue) error {
 	}
 	q.mu.Unlock()
 	if isStale {
-		if status, _, err := s.readStatus(ctx, q.target); err == nil {
+		if status, _, err := q.journal.ReadStatus(ctx, q.target); err == nil {
 			isFull = status.Full
 		}
 		q.mu.Lock()
@@ -152,7 +121,39 @@ func (s *Service) checkLimit(ctx context.Context, q *queue) error {
 		q.mu.Unlock()
 	}
 	if isFull {
-		return fmt.Errorf("%w for the target %q", errFull, q.target)
+		return fmt.Errorf("%w for the target %q", ErrFull, q.target)
 	}
 	return nil
+}
+
+// Batch holds the rows of one write, by queue. The zero value is empty.
+type Batch struct{ queues []queueRows }
+
+type queueRows struct {
+	queue *Queue
+	rows  []rows.Row
+}
+
+// Add adds a row for a queue.
+func (b *Batch) Add(q *Queue, r rows.Row) {
+	if i := slices.IndexFunc(b.queues, func(o queueRows) bool { return o.queue == q }); i >= 0 {
+		b.queues[i].rows = append(b.queues[i].rows, r)
+	} else {
+		b.queues = append(b.queues, queueRows{q, []rows.Row{r}})
+	}
+}
+
+// IsEmpty reports whether the batch has no rows.
+func (b *Batch) IsEmpty() bool { return len(b.queues) == 0 }
+
+// Submit submits the rows to all their queues at once.
+func (b *Batch) Submit(ctx context.Context) error {
+	if len(b.queues) == 1 {
+		return b.queues[0].queue.Submit(ctx, b.queues[0].rows)
+	}
+	var g panics.Group
+	for _, one := range b.queues {
+		g.Go(func() error { return one.queue.Submit(ctx, one.rows) })
+	}
+	return g.Wait()
 }

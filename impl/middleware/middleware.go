@@ -87,7 +87,6 @@ type Capabilities struct {
 	mu struct {
 		sync.Mutex
 		public, admin map[string]any
-		services      []any
 	}
 }
 
@@ -126,37 +125,6 @@ func (c *Capabilities) Admin() map[string]any {
 	return maps.Clone(c.mu.admin)
 }
 
-// Provide offers a service to the other filters of the pipeline. GET /info does not show it.
-func (c *Capabilities) Provide(service any) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.mu.services = append(c.mu.services, service)
-}
-
-// Provided returns the service of type T, or the zero value. Only those of later filters exist while a filter is being built.
-func Provided[T any](c *Capabilities) (none T) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, service := range c.mu.services {
-		if s, ok := service.(T); ok {
-			return s
-		}
-	}
-	return none
-}
-
-// AllProvided is like Provided, for a type of which there are several services.
-func AllProvided[T any](c *Capabilities) (all []T) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, service := range c.mu.services {
-		if s, ok := service.(T); ok {
-			all = append(all, s)
-		}
-	}
-	return all
-}
-
 // Authenticator is the handler of an auth filter that s3api can call instead of sending it a TEST sub-request.
 // s3api does so if such filters follow it directly, and Env.After names no other filter that may act on a TEST.
 type Authenticator interface {
@@ -166,7 +134,7 @@ type Authenticator interface {
 	Next() web.Handler
 }
 
-// ConfiguredUsers is the service of tempauth.
+// ConfiguredUsers is the handler of tempauth, as the iam filter sees it.
 type ConfiguredUsers interface {
 	// Fingerprint returns a secret value that changes with the key or the groups of "account:user", or "" if there is no such user.
 	Fingerprint(user string) string

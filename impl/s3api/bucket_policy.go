@@ -64,7 +64,7 @@ func (h *policyHandler) putBucketPolicy() (*web.Response, error) {
 		}
 	}
 	var ids []string
-	if service := c.iam(); service != nil {
+	if service := c.services.IAM; service != nil {
 		if ids, err = service.Bind(c.ctx, c.client, rules.Principals()); err != nil {
 			return nil, err
 		}

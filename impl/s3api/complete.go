@@ -150,12 +150,11 @@ func (h *completeHandler) repeatCompleted(u *upload, etag string) (*web.Response
 // reportCompletion gives the event for an upload that is acknowledged although another request has written its manifest. That one
 // may have failed before its event was queued.
 func (c *call) reportCompletion(u *upload, record *multipart.Record, etag string) error {
-	notifier := c.notifier()
-	if notifier == nil || !record.Acknowledges(etag) {
+	if c.services.Completions == nil || !record.Acknowledges(etag) {
 		return nil
 	}
 	r := c.request(http.MethodPut, c.bucket, c.key)
-	if resp := notifier.Completed(c.ctx, r, u.Object(), record.Version, etag); resp != nil {
+	if resp := c.services.Completions.Completed(c.ctx, r, u.Object(), record.Version, etag); resp != nil {
 		return c.translateError(r, u.Object(), resp)
 	}
 	return nil

@@ -17,7 +17,7 @@ const maxQueryBody = 128 << 10
 
 // serveQueryProtocol authenticates a request to IAM or STS, and passes it to the iam filter.
 func (c *call) serveQueryProtocol() *web.Response {
-	service := c.iam()
+	service := c.services.IAM
 	if service == nil {
 		return service.ErrorResponse(c.client, iamapi.Errorf("NotImplemented", "%s", noSTS))
 	}

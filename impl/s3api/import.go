@@ -143,7 +143,7 @@ func (c *call) closeForImport(r *web.Request) error {
 	if p != nil && !p.Strong {
 		return s3err.InvalidRequest.WithMessage("An import needs a strongly consistent storage policy, and %s is not one.", p.Name)
 	}
-	if c.notifier() == nil { // it is a part of that filter
+	if c.services.Notifier == nil { // it comes with that filter
 		return s3err.InvalidRequest.WithMessage("An import needs the versioned_writes filter in the proxy's pipeline, which keeps the bucket closed.")
 	}
 	r.Header.Set(imports.ClosedSysmeta, c.header.Get(imports.SourceHeader))

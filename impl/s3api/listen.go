@@ -11,7 +11,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/host"
 	"apus/impl/iam"
-	"apus/impl/journal"
+	"apus/impl/notify"
 	"apus/impl/s3/notification"
 	"apus/impl/s3/s3err"
 	"apus/impl/swift"
@@ -26,7 +26,7 @@ func (h *notificationHandler) listenBucketNotification() (*web.Response, error) 
 	c := h.call
 	if err := h.checkListener(); err != nil {
 		return nil, err
-	} else if !c.notifier().Enabled() {
+	} else if !c.services.hasTargets() {
 		return nil, errNoNotifications()
 	}
 	rule := &notification.Rule{ID: "Config", Region: c.signing.Region, Prefix: c.query.Get("prefix"), Suffix: c.query.Get("suffix")}
@@ -38,10 +38,10 @@ func (h *notificationHandler) listenBucketNotification() (*web.Response, error) 
 	if err := checkRule(rule); err != nil {
 		return nil, err
 	}
-	l, err := c.notifier().Listen(c.ctx, c.client, swift.Path{Account: c.account(), Container: c.bucket}, rule)
-	if errors.Is(err, journal.ErrTooManyListeners) {
+	l, err := c.services.Notifier.Listen(c.ctx, c.client, swift.Path{Account: c.account(), Container: c.bucket}, rule)
+	if errors.Is(err, notify.ErrTooManyListeners) {
 		return nil, s3err.SlowDown.WithMessage("A proxy serves at most %d listeners, and %d of one account. Close some, or use a target.",
-			journal.MaxListeners, journal.MaxAccountListeners)
+			notify.MaxListeners, notify.MaxAccountListeners)
 	} else if err != nil {
 		c.client.Meta.Log.Warn("cannot subscribe to a bucket", "txn", c.client.Meta.TxnID, "err", err)
 		return nil, s3err.ServiceUnavailable.New()
@@ -70,7 +70,7 @@ func (h *notificationHandler) checkListener() error {
 // eventStream is the body of the response. It ends when the client would no longer be allowed to begin it, and when the proxy stops.
 type eventStream struct {
 	call       *call
-	listener   *journal.Listener
+	listener   *notify.Listener
 	rule       *notification.Rule
 	ping       string
 	interval   time.Duration

@@ -12,7 +12,7 @@ import (
 	"apus/impl/web"
 )
 
-// localReader is the transport of events.LocalS3, through which replication reads a version as an S3 client would get it.
+// localReader is the transport of replicate.LocalS3, through which replication reads a version as an S3 client would get it.
 type localReader struct {
 	*filter
 	base    *web.Request

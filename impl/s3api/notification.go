@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"apus/impl/journal"
+	"apus/impl/notify"
 	"apus/impl/s3/chunks"
 	"apus/impl/s3/document"
 	"apus/impl/s3/notification"
@@ -26,7 +26,7 @@ const (
 	maxRuleField = 1024
 )
 
-// notificationHandler serves the notification operations. Package events applies the rules.
+// notificationHandler serves the notification operations. Package notify applies the rules.
 type notificationHandler struct {
 	call   *call
 	config *bucketConfig
@@ -57,7 +57,7 @@ func (h *notificationHandler) getBucketNotification() (*web.Response, error) {
 	if err := h.auth.requireBucketAdmin(); err != nil {
 		return nil, err
 	}
-	text, err := h.config.readSetting(journal.RulesSysmeta)
+	text, err := h.config.readSetting(notify.RulesSysmeta)
 	var rules []notification.Rule
 	if err == nil && text != "" {
 		err = decodeSetting(text, &rules)
@@ -101,15 +101,15 @@ func (h *notificationHandler) putBucketNotification() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	} else if len(rules) == 0 {
-		return h.config.writeSetting(journal.RulesSysmeta, "", http.StatusOK)
-	} else if !c.notifier().Enabled() {
+		return h.config.writeSetting(notify.RulesSysmeta, "", http.StatusOK)
+	} else if !c.services.hasTargets() {
 		return nil, errNoNotifications()
 	}
 	targets := map[string]string{}
 	for i := range rules {
 		r := &rules[i]
 		if targets[r.ARN] == "" {
-			if targets[r.ARN], err = c.notifier().Resolve(c.ctx, c.account(), r.ARN); err != nil {
+			if targets[r.ARN], err = c.services.Notifier.TargetOf(c.ctx, c.account(), r.ARN); err != nil {
 				c.client.Meta.Log.Error("cannot read the record of a target", "err", err)
 				return nil, s3err.ServiceUnavailable.New()
 			}
@@ -125,7 +125,7 @@ func (h *notificationHandler) putBucketNotification() (*web.Response, error) {
 	if len(stored) > chunks.MaxLength {
 		return nil, s3err.InvalidArgument.WithMessage("The rules take %d bytes to store, and the limit is %d. Use fewer or shorter ones.", len(stored), chunks.MaxLength)
 	}
-	return h.config.writeSetting(journal.RulesSysmeta, stored, http.StatusOK)
+	return h.config.writeSetting(notify.RulesSysmeta, stored, http.StatusOK)
 }
 
 // checkOverlap refuses a rule that has events in common with another. MinIO allows that for different targets, and Amazon never does.
@@ -220,7 +220,7 @@ func checkRule(r *notification.Rule) error {
 	return nil
 }
 
-// nameEvent tells package journal which event a sub-request gives.
+// nameEvent tells the journaling filter which event a sub-request gives.
 func nameEvent(r *web.Request, name notification.Name) {
 	r.Header.Set(swift.BackendEvent, string(name))
 }

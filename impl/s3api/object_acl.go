@@ -98,7 +98,7 @@ func (h *aclHandler) copyOntoItself(change http.Header) error {
 		return s3err.TooLarge(src.ContentLength, c.limits.MaxFileSize)
 	}
 	r := c.request(http.MethodPut, c.bucket, c.key)
-	nameEvent(r, journal.None)
+	nameEvent(r, journal.NoEvent)
 	r.SetQuery(url.Values{"multipart-manifest": {"get"}})
 	maps.Copy(r.Header, change)
 	r.Header.Set("X-Timestamp", versioning.RewriteTimestamp(metaupdate.DataTimestamp(src.Header), c.clock.Now()).Internal())

@@ -12,6 +12,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/journal"
 	"apus/impl/multipart"
+	"apus/impl/replicate"
 	"apus/impl/s3/document"
 	"apus/impl/s3/lock"
 	"apus/impl/s3/notification"
@@ -287,8 +288,8 @@ func (h *lockHandler) changeLock(name, value string) (*web.Response, error) {
 			return s3err.NotImplemented.WithMessage("The parts of this object were stored before the bucket had object lock, and can be deleted. Copy it first.")
 		}
 		post.Set(name, value)
-		post.Set(swift.BackendEvent, string(map[bool]notification.Name{true: journal.Retention, false: journal.Hold}[name == retentionMeta]))
-		post.Set(journal.VersionHeader, old.Get("X-Object-Version-Id"))
+		post.Set(swift.BackendEvent, string(map[bool]notification.Name{true: replicate.Retention, false: replicate.Hold}[name == retentionMeta]))
+		post.Set(journal.PostVersionHeader, old.Get("X-Object-Version-Id"))
 		return h.auth.bypassGovernance(post, c.object())
 	})
 	if err != nil {

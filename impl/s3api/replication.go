@@ -11,7 +11,7 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/config"
-	"apus/impl/journal"
+	"apus/impl/replicate"
 	"apus/impl/s3/chunks"
 	"apus/impl/s3/replication"
 	"apus/impl/s3/s3err"
@@ -19,7 +19,7 @@ import (
 	"apus/impl/web"
 )
 
-// replicationHandler serves the replication operations, and the extensions of package replication. Package events applies the rules.
+// replicationHandler serves the replication operations, and the extensions of package replication. Package replicate applies the rules.
 type replicationHandler struct {
 	call      *call
 	config    *bucketConfig
@@ -42,10 +42,10 @@ func (h *replicationHandler) readRules() (*info.ContainerInfo, *replication.Conf
 	bucket, err := c.container(c.bucket)
 	if err != nil {
 		return nil, nil, err
-	} else if bucket.Sysmeta[replication.ConfigKey] == "" || c.notifier() == nil {
+	} else if bucket.Sysmeta[replication.ConfigKey] == "" || c.services.Replicator == nil {
 		return nil, nil, s3err.ReplicationConfigurationNotFound.New("BucketName", c.bucket)
 	}
-	rules, err := c.notifier().Replication(bucket)
+	rules, err := c.services.Replicator.Rules(bucket)
 	return bucket, rules, err
 }
 
@@ -78,12 +78,12 @@ func (h *replicationHandler) putBucketReplication() (*web.Response, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case !c.notifier().Enabled():
+	case !c.services.hasTargets():
 		return nil, s3err.NotImplemented.WithMessage("Replication needs the iam filter in this proxy's pipeline.")
 	case !config.Truth(bucket.Sysmeta["versions-enabled"]):
 		return nil, s3err.InvalidRequest.WithMessage("Versioning must be 'Enabled' on the bucket to apply a replication configuration.")
 	}
-	old, err := c.notifier().Replication(bucket)
+	old, err := c.services.Replicator.Rules(bucket)
 	if err != nil { // the new rules replace damaged ones
 		old = &replication.Config{}
 	}
@@ -101,7 +101,7 @@ func (h *replicationHandler) putBucketReplication() (*web.Response, error) {
 		return nil, s3err.InvalidArgument.WithMessage("The rules take %d bytes to store, and the limit is %d. Use fewer or shorter ones.", len(stored), chunks.MaxLength)
 	} else if err := chunks.Replace(r.Header, replication.ConfigSysmeta, stored); err != nil {
 		return nil, err
-	} else if err := c.notifier().QueueScans(c.ctx, swiftPath(r), rules); err != nil {
+	} else if err := c.services.Replicator.QueueScans(c.ctx, swiftPath(r), rules); err != nil {
 		return nil, h.unavailable(err)
 	} else if err := c.doDiscard(r); err != nil {
 		return nil, err
@@ -149,7 +149,7 @@ func (h *replicationHandler) resolve(rules, old *replication.Config) error {
 // admitDestination checks that the account may use the target. It contacts only a new destination, so that rules can be changed during an outage.
 func (h *replicationHandler) admitDestination(d replication.Destination, isNew bool) error {
 	c := h.call
-	if ok, err := c.notifier().MayReplicate(c.ctx, c.account(), d.Target); err != nil {
+	if ok, err := c.services.Replicator.MayReplicate(c.ctx, c.account(), d.Target); err != nil {
 		return h.unavailable(err)
 	} else if !ok {
 		return s3err.Argument("Role", d.Target, "This account has no S3 target of that name. An administrator registers one with: apus target add")
@@ -162,7 +162,7 @@ func (h *replicationHandler) admitDestination(d replication.Destination, isNew b
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, checkTimeout)
 	defer cancel()
-	if err := c.notifier().CheckDestination(ctx, swift.Path{Account: c.account(), Container: c.bucket}, bucket, d); err != nil {
+	if err := c.services.Replicator.CheckDestination(ctx, swift.Path{Account: c.account(), Container: c.bucket}, bucket, d); err != nil {
 		return s3err.InvalidRequest.WithMessage("The bucket %q of the target %s cannot take replicas: %v", d.Bucket, d.Target, err)
 	}
 	return nil
@@ -178,10 +178,10 @@ func (h *replicationHandler) getReplicationProgress() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !h.call.notifier().Enabled() {
+	if !h.call.services.hasTargets() {
 		return nil, notImplemented(replication.ProgressSubresource)
 	}
-	p, err := h.call.notifier().Progress(h.call.ctx, bucket, rules)
+	p, err := h.call.services.Replicator.Progress(h.call.ctx, bucket, rules)
 	if err != nil {
 		return nil, h.unavailable(err)
 	}
@@ -192,14 +192,14 @@ func (h *replicationHandler) compareReplicas() (*web.Response, error) {
 	bucket, rules, err := h.readRules()
 	if err != nil {
 		return nil, err
-	} else if !h.call.notifier().Enabled() {
+	} else if !h.call.services.hasTargets() {
 		return nil, notImplemented(replication.ComparisonSubresource)
 	}
 	return h.responder.withKeepAlive(compareTimeout, func(c *call) (*web.Response, error) {
 		after := swift.Path{Account: c.account(), Container: c.bucket, Object: c.query.Get("marker")}
-		result, err := c.notifier().Compare(c.ctx, after, bucket, rules, chunks.HasKeyPrefix(bucket.Sysmeta, sysmetaKey(lifecycleSysmeta)))
+		result, err := c.services.Replicator.Compare(c.ctx, after, bucket, rules, chunks.HasKeyPrefix(bucket.Sysmeta, sysmetaKey(lifecycleSysmeta)))
 		if err != nil { // the text of a 503 would describe this cluster
-			return nil, map[bool]s3err.Code{true: s3err.InternalError, false: s3err.InvalidRequest}[journal.IsTransient(err)].WithMessage("Cannot compare: %v", err)
+			return nil, map[bool]s3err.Code{true: s3err.InternalError, false: s3err.InvalidRequest}[replicate.IsTransient(err)].WithMessage("Cannot compare: %v", err)
 		}
 		return xmlResponse(result)
 	})
@@ -212,7 +212,7 @@ func sysmetaKey(header string) string {
 // addReplicationStatus adds x-amz-replication-status to the response to a GET or HEAD.
 func (c *call) addReplicationStatus(h http.Header) {
 	if bucket, err := c.container(c.bucket); err == nil && !c.background && !c.followedSymlink(h) {
-		if status := c.notifier().ReplicationStatus(c.ctx, bucket, c.key, h); status != "" {
+		if status := c.services.Replicator.VersionStatus(c.ctx, bucket, c.key, h); status != "" {
 			h.Set(replication.StatusHeader, status)
 		}
 	}
@@ -232,7 +232,7 @@ func (c *call) requireReplicated(key, id string) error {
 	if err != nil {
 		return err
 	}
-	pending, err := c.notifier().IsPending(c.ctx, bucket, swift.Path{Account: c.account(), Container: c.bucket, Object: key}, id)
+	pending, err := c.services.Replicator.IsPending(c.ctx, bucket, swift.Path{Account: c.account(), Container: c.bucket, Object: key}, id)
 	if err == nil && pending {
 		return errPending()
 	}

@@ -86,10 +86,10 @@ func (c *call) addHistory(post, object http.Header, prefix string, bucket *info.
 // recordsChanges reports whether a client's change of a version gets a history. That of a replica gets none unless a rule sends it back,
 // so that the next change of the original replaces it.
 func (c *call) recordsChanges(object http.Header, bucket *info.ContainerInfo) bool {
-	if c.notifier() == nil {
+	if c.services.Replicator == nil {
 		return false
 	}
-	rules, err := c.notifier().Replication(bucket)
+	rules, err := c.services.Replicator.Rules(bucket)
 	if err != nil { // the write is refused for that
 		return false
 	}

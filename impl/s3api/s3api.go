@@ -12,8 +12,6 @@ import (
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
-	"apus/impl/iam"
-	"apus/impl/journal"
 	"apus/impl/middleware"
 	"apus/impl/middleware/keymaster"
 	storagepolicy "apus/impl/policy"
@@ -34,10 +32,8 @@ type filter struct {
 	// capabilities returns the sections of GET /info, which show the other filters in the
 	// pipeline.
 	capabilities func() map[string]any
-	// iam returns the service of the iam filter, or nil if the pipeline has none.
-	iam func() *iam.Service
-	// notifier returns the service of package journal, or nil if the pipeline has none.
-	notifier func() *journal.Service
+	// services is empty until Connect is called.
+	services Services
 	// encrypts is set if a later filter encrypts all new data.
 	encrypts bool
 	// activeSecretID returns the ID of the root secret with which it does so.
@@ -56,7 +52,7 @@ type filter struct {
 
 var (
 	_ middleware.Constructor = New
-	_ web.Handler            = (*filter)(nil)
+	_ Filter                 = (*filter)(nil)
 )
 
 // New constructs the filter from its options.
@@ -71,8 +67,6 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	f := filter{
 		settings: s, clock: env.Host.Clock, events: env.Events, limits: &env.Swift.Limits, policies: policies, encrypts: env.Info.Encrypts(),
 		capabilities: sync.OnceValue(env.Info.Public), parsed: &parsedSettings{}, largeDeletes: make(admission, documentSlots), refusals: &pacer{},
-		iam:      func() *iam.Service { return middleware.Provided[*iam.Service](env.Info) },
-		notifier: func() *journal.Service { return middleware.Provided[*journal.Service](env.Info) },
 		activeSecretID: func() string { // a keymaster may be built after this filter
 			keys, _ := env.Info.Admin()[keymaster.InfoSection].(keymaster.Info)
 			return keys.Active
@@ -88,7 +82,6 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		one := f
 		one.next, one.authenticators = &listingRewriter{next}, authenticatorsOf(next, env.After)
 		one.gate = &access.Gate{Next: one.next, Clock: one.clock, ObeysAllows: s.policiesInSwift}
-		env.Info.Provide(journal.LocalS3(func(base *web.Request, account string) http.RoundTripper { return localReader{&one, base, account} }))
 		if env.WrapServer != nil {
 			env.WrapServer(one.claim)
 		}

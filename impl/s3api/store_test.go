@@ -13,14 +13,18 @@ import (
 	"apus/impl/config"
 	"apus/impl/host"
 	"apus/impl/host/memory"
+	"apus/impl/journal"
 	"apus/impl/middleware"
 	"apus/impl/middleware/copy"
 	"apus/impl/middleware/filtertest"
+	"apus/impl/middleware/journaling"
 	"apus/impl/middleware/slo"
 	"apus/impl/middleware/symlink"
 	"apus/impl/middleware/versionedwrites"
 	"apus/impl/multipart"
+	"apus/impl/notify"
 	"apus/impl/policy"
+	"apus/impl/replicate"
 	"apus/impl/s3/signature/signtest"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
@@ -95,14 +99,20 @@ func (w *world) start(conf string, authFilter middleware.Constructor, inner ...n
 		t.Fatal(err)
 	}
 	var h web.Handler = web.HandlerFunc(w.cluster)
+	var recorder *journaling.Filter
 	usual := []namedFilter{{"symlink", symlink.New}, {"versioned_writes", versionedwrites.New}, {"slo", slo.New}, {"copy", copy.New}, {"auth", authFilter}, {"s3api", New}}
 	for _, f := range append(inner, usual...) {
 		filter, err := f.build(env, file.Section("filter:"+f.section))
 		if err != nil {
 			t.Fatal(err)
 		}
-		h = filter(h)
+		if h = filter(h); f.section == "versioned_writes" {
+			j := journal.New(env, h, nil)
+			recorder = &journaling.Filter{Next: h, Notifier: notify.New(env, j, h, nil), Replicator: replicate.New(env, j, h, nil)}
+			h = recorder
+		}
 	}
+	h.(Filter).Connect(Services{Notifier: recorder.Notifier, Replicator: recorder.Replicator, Completions: recorder})
 	w.h = h
 }
 

@@ -99,7 +99,7 @@ func (h *taggingHandler) setTags(list tags.List, status int) (*web.Response, err
 	}
 	version, err := h.metadata.update(objectTags, func(post, object http.Header) error {
 		post.Set(swift.BackendEvent, string(event))
-		post.Set(journal.VersionHeader, object.Get("X-Object-Version-Id"))
+		post.Set(journal.PostVersionHeader, object.Get("X-Object-Version-Id"))
 		return chunks.Set(post, objectTags, list.Encode())
 	})
 	if err != nil {

@@ -2,8 +2,8 @@ package mutant
 
 // replicationBugs returns bugs in bucket replication, for each of its promises.
 func replicationBugs() []Mutant {
-	const dir = "impl/journal/"
-	const progress, attempt, write, order = dir + "progress.go", dir + "attempt.go", dir + "task_write.go", "impl/replicate/replica/order.go"
+	const dir = "impl/replicate/"
+	const progress, attempt, write, order = dir + "progress.go", dir + "attempt.go", dir + "write.go", dir + "replica/order.go"
 	const alone = "replication=on deployment=single-node"
 	return []Mutant{
 		foundWith("cases", alone, "replication-progress-ignores-rows", "the progress is complete up to the present although writes wait", "replication/early",
@@ -11,15 +11,15 @@ func replicationBugs() []Mutant {
 		foundWith("cases", alone, "replication-failure-removes-row", "a task is removed from the queue although its copy has failed", "replication/early",
 			Edit{attempt, "\treturn isFinal, pair.Add(ctx, wanted)\n", "\t_ = pair.Add(ctx, wanted)\n\treturn isFinal, nil\n"}),
 		foundWith("cases", "replication=on cases=requests consistency=strong", "replication-without-open-row", "a write that takes effect and is not acknowledged is not replicated", "replication/differs",
-			Edit{write, "for i := range w.copies {", "for i := range w.copies[:0] {"}),
+			Edit{write, "for i := range w.planned {", "for i := range w.planned[:0] {"}),
 		foundWith("cases", "replication=on cases=races consistency=strong features=versioning,tags", "replication-tags-not-updated", "a change of a version's tags is not replicated", "replication/differs",
 			Edit{attempt, "return isFinal, pair.Update(ctx, wanted[0], t.Attribute, !t.Open)", "return isFinal, nil"}),
 		foundWith("cases", alone, "replication-order-ignored", "a store with its own IDs gets the waiting versions of a key newest first", "replication/differs",
 			Edit{attempt, "\tfor i, t := range tasks {\n", "\tslices.Reverse(tasks)\n\tfor i, t := range tasks {\n"},
 			Edit{order, "copies, outOfOrder := plan(candidates, t)", "copies, outOfOrder := wanted, t.markers < 0"}),
 		foundWith("cases", alone, "replication-marker-for-deleted-version", "the deletion of a version creates a delete marker at the destination", "replication/deleted",
-			Edit{write, "\tcase w.version() == \"\":\n", "\tcase w.version() == \"\", method == http.MethodDelete:\n"},
-			Edit{write, "p.Kind == copyMarker && !isMarker(resp.Header)", "p.Kind == copyMarker && p.Version == \"\" && !isMarker(resp.Header)"},
+			Edit{write, "\tcase w.Version() == \"\":\n", "\tcase w.Version() == \"\", method == http.MethodDelete:\n"},
+			Edit{write, "p.Kind == copyMarker && !journal.IsMarker(resp.Header)", "p.Kind == copyMarker && p.Version == \"\" && !journal.IsMarker(resp.Header)"},
 			Edit{attempt, "\tcase err != nil || len(wanted) == 0:\n", "\tcase err == nil && len(wanted) == 0 && t.Kind == copyMarker && t.Version != \"\":\n" +
 				"\t\treturn isFinal, pair.To.Delete(ctx, s3.Version{Key: t.Key}, nil)\n\tcase err != nil || len(wanted) == 0:\n"}),
 		foundWith("cases", "replication=on cases=races", "replication-lease-stays-out-of-reach", "a proxy that cannot reach the second site keeps its lease, although others can",

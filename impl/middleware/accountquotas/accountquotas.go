@@ -33,18 +33,17 @@ type filter struct {
 	ledger      quota.Ledger
 }
 
-var _ middleware.Constructor = New
+var (
+	_ middleware.Constructor = New
+	_ quota.Archiver         = (*filter)(nil)
+)
 
 // New builds the filter, which has no options.
 func New(env *middleware.Env, _ *config.Section) (web.Filter, error) {
 	env.Info.Register("account_quotas", map[string]any{})
 	headers := quotaHeaders(env.Swift.Policies)
 	return func(next web.Handler) web.Handler {
-		f := &filter{next: next, proxy: cmp.Or(env.Proxy, next), swift: env.Swift, headers: headers}
-		if slices.Contains(env.After, "versioned_writes") {
-			env.Info.Provide(quota.Archiver(f))
-		}
-		return f
+		return &filter{next: next, proxy: cmp.Or(env.Proxy, next), swift: env.Swift, headers: headers}
 	}, nil
 }
 

@@ -11,7 +11,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -42,17 +41,16 @@ type filter struct {
 	ledger      quota.Ledger
 }
 
-var _ middleware.Constructor = New
+var (
+	_ middleware.Constructor = New
+	_ quota.Archiver         = (*filter)(nil)
+)
 
 // New builds the filter, which has no options.
 func New(env *middleware.Env, _ *config.Section) (web.Filter, error) {
 	env.Info.Register("container_quotas", map[string]any{})
 	return func(next web.Handler) web.Handler {
-		f := &filter{next: next, proxy: cmp.Or(env.Proxy, next)}
-		if slices.Contains(env.After, "versioned_writes") {
-			env.Info.Provide(quota.Archiver(f))
-		}
-		return f
+		return &filter{next: next, proxy: cmp.Or(env.Proxy, next)}
 	}, nil
 }
 

@@ -70,7 +70,7 @@ type Limit struct {
 	Refusal string
 }
 
-// Archiver is the service of a quota filter for legacy versioning, whose copies begin after that filter and so do not pass it.
+// Archiver is the handler of a quota filter, as legacy versioning sees it. Its copies begin after that filter, and so do not pass it.
 type Archiver interface {
 	// Archive passes the PUT of a copy on to next, within the quotas that the upload to the container from has not been
 	// counted toward.

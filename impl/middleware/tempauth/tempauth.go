@@ -63,6 +63,8 @@ type filter struct {
 	next web.Handler
 }
 
+var _ middleware.ConfiguredUsers = (*filter)(nil)
+
 var (
 	_ middleware.Constructor   = New
 	_ middleware.Authenticator = (*filter)(nil)
@@ -94,7 +96,6 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		s.byFingerprint[u.fingerprint] = u
 	}
 	s.beforeIAM = slices.Contains(env.After, "iam")
-	env.Info.Provide(middleware.ConfiguredUsers(s))
 	env.Info.Register("tempauth", map[string]any{"account_acls": true})
 	return func(next web.Handler) web.Handler { return &filter{s, next} }, nil
 }

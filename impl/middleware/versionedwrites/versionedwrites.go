@@ -1,15 +1,13 @@
 // Package versionedwrites is the versioned_writes filter, which preserves overwritten and
 // deleted objects. It chains two filters, one for each kind of versioning: first package
 // legacy (X-Versions-Location and X-History-Location), then package versioning
-// (X-Versions-Enabled). A container uses at most one kind. Package journal precedes both, because every
-// proxy has this filter, and the writes that reach it are still those of clients.
+// (X-Versions-Enabled). A container uses at most one kind. The daemon puts package journaling before both.
 package versionedwrites
 
 import (
 	"errors"
 
 	"apus/impl/config"
-	"apus/impl/journal"
 	"apus/impl/middleware"
 	"apus/impl/middleware/versionedwrites/legacy"
 	"apus/impl/swift"
@@ -19,7 +17,7 @@ import (
 
 var _ middleware.Constructor = New
 
-// New reads allow_versioned_writes and allow_object_versioning.
+// New reads allow_versioned_writes and allow_object_versioning. The filter's handler is a legacy.Filter.
 func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	mode := legacy.ByContainer
 	text := opts.String("allow_versioned_writes", "")
@@ -32,10 +30,10 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	case text != "":
 		mode = legacy.Forbidden
 	}
-	eventsFilter, legacyFilter := journal.New(env), legacy.New(env, mode)
+	legacyFilter := legacy.New(env, mode)
 	if !opts.Bool("allow_object_versioning", false) {
 		settings := versioning.NewSettings(env)
-		return func(next web.Handler) web.Handler { return eventsFilter(legacyFilter(settings(next))) }, nil
+		return func(next web.Handler) web.Handler { return legacyFilter(settings(next)) }, nil
 	}
 	if env.Info.Public()["symlink"] == nil {
 		return nil, swift.E("versionedwrites.New", "", swift.Invalid, errors.New(
@@ -43,5 +41,5 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	env.Info.Register("object_versioning", map[string]any{})
 	versioningFilter := versioning.New(env)
-	return func(next web.Handler) web.Handler { return eventsFilter(legacyFilter(versioningFilter(next))) }, nil
+	return func(next web.Handler) web.Handler { return legacyFilter(versioningFilter(next)) }, nil
 }

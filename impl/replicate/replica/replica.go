@@ -71,7 +71,7 @@ type Version struct {
 // Attribute is what can change about a version.
 type Attribute string
 
-// The attributes. Their names are part of the storage format of package journal.
+// The attributes. Their names are part of the storage format of package replicate.
 const (
 	Tags      Attribute = "tags"
 	Retention Attribute = "retention"

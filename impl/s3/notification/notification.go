@@ -1,5 +1,5 @@
 // Package notification defines S3 event notifications: their names, the rules that select them, and the records that
-// describe them. It does no I/O; package journal stores and delivers them.
+// describe them. It does no I/O; package notify stores and delivers them.
 package notification
 
 import (
@@ -62,7 +62,7 @@ func (n Name) In(pattern string) bool {
 	return pattern == string(n) || isWildcard && group == n.group()
 }
 
-// Event describes one write. Its JSON is part of the storage format of package journal.
+// Event describes one write. Its JSON is part of the storage format of package notify.
 type Event struct {
 	Name    Name      `json:"name"`
 	Time    time.Time `json:"time"`
@@ -109,7 +109,7 @@ func sequencer(at swift.Timestamp, removal int64, version uint16) string {
 	return fmt.Sprintf("%014X%016X%014X%04X", at.Ticks(), at.Offset(), removal, version)
 }
 
-// Rule sends some events of a bucket to a target. Its JSON is part of the storage format of package journal.
+// Rule sends some events of a bucket to a target. Its JSON is part of the storage format of package notify.
 type Rule struct {
 	ID string `json:"id,omitempty"`
 	// Kind is "Queue", "Topic" or "CloudFunction", as the configuration has called the destination.

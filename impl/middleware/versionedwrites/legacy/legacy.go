@@ -32,7 +32,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"sync"
 
 	"apus/impl/client/info"
 	"apus/impl/middleware"
@@ -63,11 +62,21 @@ type filter struct {
 	mover *archive.Mover
 
 	policies *policy.Set
-	// quotas returns the quota filters that precede this one. They are built later.
-	quotas func() []quota.Archiver
+	quotas   []quota.Archiver
 }
 
-var _ web.Handler = (*filter)(nil)
+// Filter is the handler that New builds.
+type Filter interface {
+	web.Handler
+	// AddQuota subjects the copies in archives to a quota filter that precedes this one. The daemon calls it before the
+	// first request.
+	AddQuota(quota.Archiver)
+}
+
+var _ Filter = (*filter)(nil)
+
+// AddQuota implements Filter.
+func (f *filter) AddQuota(q quota.Archiver) { f.quotas = append(f.quotas, q) }
 
 // New builds the filter.
 func New(env *middleware.Env, mode Mode) web.Filter {
@@ -76,8 +85,7 @@ func New(env *middleware.Env, mode Mode) web.Filter {
 		if env.Host != nil {
 			move.Clock = env.Host.Clock
 		}
-		quotas := sync.OnceValue(func() []quota.Archiver { return middleware.AllProvided[quota.Archiver](env.Info) })
-		return &filter{next, mode, move, env.Swift.Policies, quotas}
+		return &filter{next: next, mode: mode, mover: move, policies: env.Swift.Policies}
 	}
 }
 

@@ -98,7 +98,7 @@ func (w *write) withinQuotas(next web.Handler) web.Handler {
 	if w.req.Method == http.MethodDelete {
 		return next
 	}
-	for _, q := range w.quotas() {
+	for _, q := range w.quotas {
 		inner := next
 		next = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 			return q.Archive(ctx, inner, req, w.path.Container)

@@ -1,0 +1,174 @@
+package replicate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"apus/impl/client/s3"
+	"apus/impl/event"
+	"apus/impl/journal"
+	"apus/impl/queue/rows"
+	"apus/impl/replicate/replica"
+	"apus/impl/swift"
+)
+
+type attemptKey struct {
+	name string
+	at   swift.Timestamp
+}
+
+// attempts describes those at a task that is not done with.
+type attempts struct {
+	first, due time.Duration
+	stored     time.Duration // when the configuration of a scan was first seen
+	round      int           // in which its row was last listed
+	// count counts all attempts, failures the last ones that have failed, and complete the last ones that have heard all primaries.
+	count, failures, complete int
+	err                       error
+}
+
+// work makes an attempt at each task of one key. After an error that is not the task's own, the others wait for as long as it does.
+func (l *lane) work(ctx context.Context, v *view, tasks []task) {
+	var changes []rows.Row
+	k := l.sourceKey(tasks[0].path(), v.bucket, v.config, l.id)
+	pair, looksAgain := k.pairedWith(v.to, func(n int) { l.pace.wait(ctx, n) }), v.to.KeepsIDs
+	var refusal error // of a version that all later ones must follow
+	for i, t := range tasks {
+		var next []rows.Row
+		var isFinal bool
+		var err error
+		switch k.Incomplete = false; {
+		case t.Kind == scanBucket:
+			next, err = l.scan(ctx, t)
+		case t.Kind == copyAttributes, v.to.KeepsIDs:
+			isFinal, err = perform(ctx, k, pair, t)
+		case refusal != nil:
+			err = refusal
+		default:
+			isFinal, err = perform(ctx, k, pair, t)
+			refusal = err
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		if err == nil && !looksAgain && l.mayArriveLate(t) {
+			looksAgain, next = true, append(next, l.secondLook(t))
+		}
+		if changes = slices.Concat(changes, next, l.conclude(t, outcome{isFinal, !k.Incomplete, err})); IsTransient(err) {
+			l.postpone(t, tasks[i+1:])
+			break
+		}
+	}
+	if len(changes) == 0 {
+		return
+	}
+	err := l.checkStore(ctx)
+	if err == nil {
+		err = l.queue.Submit(ctx, changes)
+	}
+	l.journal.Warn(ctx, "cannot record a replication; repeating it", err, "target", l.target.Name)
+}
+
+// mayArriveLate reports whether the destination may still get the write of an earlier attempt at a task, by this proxy or another.
+func (l *lane) mayArriveLate(t task) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	isSecondLook := t.Kind == copyKey && t.Open
+	a := l.attemptsAt(t)
+	return t.Kind != scanBucket && !isSecondLook && (a.failures > 0 || t.inherited && a.count == 0)
+}
+
+// secondLook returns the row of an open task, which restores the order of the versions if a write arrives late.
+func (l *lane) secondLook(t task) rows.Row {
+	again := task{Kind: copyKey, Account: t.Account, Bucket: t.Bucket, Key: t.Key, Open: true}
+	return again.stored(keyPrefix(l.id, swift.NewTimestamp(t.begun().Ticks()+1, 0), t.Key)+journal.RandomName(), swift.TimestampOf(l.host.Clock.Now()))
+}
+
+func (l *lane) postpone(failed task, others []task) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, t := range others {
+		l.attemptsAt(t).due = l.attemptsAt(failed).due
+	}
+}
+
+// IsTransient reports whether an error of replication concerns a store and not a version.
+func IsTransient(err error) bool {
+	return s3.IsTransient(err) || s3.Status(err) == http.StatusInsufficientStorage || errors.As(err, new(*rows.StatusError))
+}
+
+func perform(ctx context.Context, k sourceKey, pair replica.Key, t task) (isFinal bool, err error) {
+	wanted, isFinal, err := k.versionsOf(ctx, t)
+	switch {
+	case err != nil || len(wanted) == 0:
+		return isFinal, err
+	case t.Kind == copyAttributes:
+		return isFinal, pair.Update(ctx, wanted[0], t.Attribute, !t.Open)
+	}
+	return isFinal, pair.Add(ctx, wanted)
+}
+
+// outcome is that of an attempt.
+type outcome struct {
+	isFinal bool
+	// isComplete reports that all primaries of the source have responded.
+	isComplete bool
+	err        error
+}
+
+// conclude records an attempt, and returns the rows to store.
+func (l *lane) conclude(t task, o outcome) []rows.Row {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	a, now := l.attemptsAt(t), l.host.Clock.Now()
+	if a.count, a.complete = a.count+1, a.complete+1; o.err != nil || !o.isComplete {
+		a.complete = 0
+	}
+	if o.err != nil {
+		a.failures, a.err = a.failures+1, fmt.Errorf("%s: %w", t.Bucket, o.err)
+		if a.failures > 1 {
+			l.taskErr = cmp.Or(l.taskErr, a.err)
+		}
+		pause := firstBackoff << min(a.failures-1, 10)
+		if a.due = l.clock.Elapsed() + min(pause, maxBackoff); IsTransient(o.err) {
+			return nil
+		}
+		if a.due = l.clock.Elapsed() + min(pause, maxRetryInterval); !isFirstRefusal(t, a) {
+			return nil
+		}
+		t.Failure = journal.ErrorText(o.err)
+		failed := t.replacing()
+		l.attempts[attemptKey{failed.Name, failed.At}] = a
+		return []rows.Row{failed}
+	}
+	if a.failures = 0; t.Kind == scanBucket {
+		a.due = l.clock.Elapsed() + time.Second
+		return nil
+	} else if !o.isFinal && a.complete < journal.CompleteLooks {
+		a.due = l.clock.Elapsed() + journal.LookInterval(a.count)
+		return nil
+	}
+	delete(l.attempts, attemptKey{t.row.Name, t.row.At})
+	l.metrics.EmitCount(event.Count{Name: "replication.completed", Value: 1})
+	return []rows.Row{t.row.Tombstone(now)}
+}
+
+// isFirstRefusal reports whether a task has just become one that has failed. A race with a deletion ends sooner.
+func isFirstRefusal(t task, a *attempts) bool {
+	isOfVersion := !t.Open && t.Kind != scanBucket
+	return isOfVersion && a.failures >= 3 && t.Failure == ""
+}
+
+// attemptsAt returns the attempts at a task. The caller holds l.mu.
+func (l *lane) attemptsAt(t task) *attempts {
+	key := attemptKey{t.row.Name, t.row.At}
+	if l.attempts[key] == nil {
+		l.attempts[key] = &attempts{first: l.clock.Elapsed(), round: l.round}
+	}
+	return l.attempts[key]
+}

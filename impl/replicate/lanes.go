@@ -1,0 +1,182 @@
+package replicate
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"apus/impl/client/s3"
+	"apus/impl/client/target"
+	"apus/impl/host"
+	"apus/impl/journal"
+	"apus/impl/lib/panics"
+	"apus/impl/queue/rows"
+)
+
+const (
+	// concurrentKeys is the number of keys that a target gets at once, and laneKeys the number for one of its destinations.
+	concurrentKeys = 32
+	laneKeys       = 16
+	// maxReportedErrors limits the destinations whose errors a status has.
+	maxReportedErrors = 40
+)
+
+// laneSet works off the queue of a replication target, for the proxy that holds the lease. Each destination has a lane of
+// its own, so that one which fails or has a large backlog delays no other.
+type laneSet struct {
+	*consumer
+	store *s3.Store // nil if the target has been removed
+	slots chan struct{}
+	pace  pacer
+	begun time.Time
+	clock host.Stopwatch
+
+	mu    sync.Mutex // guards the rest
+	lanes map[string]laneState
+	// storeValid is until when checkStore need not read the target again.
+	storeValid time.Duration
+}
+
+// laneState is what a lane reports.
+type laneState struct {
+	oldest time.Time // when its first task was queued
+	err    error
+	// isUnreachable reports that the last attempt to open the destination has failed.
+	isUnreachable bool
+}
+
+// runLanes runs the lanes until the queue has been empty for journal.IdleTime.
+func (c *consumer) runLanes(ctx context.Context) {
+	r := &laneSet{
+		consumer: c, begun: c.host.Clock.Now(), clock: host.StartStopwatch(), lanes: map[string]laneState{},
+		slots: make(chan struct{}, concurrentKeys), pace: pacer{rate: c.target.Rate, since: host.StartStopwatch()},
+	}
+	if !c.target.Removed {
+		r.store, _ = target.NewStore(c.host, c.target.Config) // PutTarget has checked it
+		defer r.store.Transport.(*http.Transport).CloseIdleConnections()
+	}
+	var g panics.Group
+	for idle := host.StartStopwatch(); idle.Elapsed() < journal.IdleTime; {
+		running, err := r.startLanes(ctx, &g)
+		if r.record(ctx, err); host.Sleep(ctx, time.Second+time.Duration(running)*50*time.Millisecond) != nil { // each lane costs a listing
+			break
+		} else if running > 0 || err != nil {
+			idle = host.StartStopwatch()
+		}
+	}
+	_ = g.Wait() // lanes have no error
+}
+
+// startLanes starts a lane for each destination that has rows and lacks one. It returns the number of lanes.
+func (r *laneSet) startLanes(ctx context.Context, g *panics.Group) (running int, err error) {
+	for after := ""; ; {
+		page, err := r.queue.List(ctx, rows.Range{After: after, Limit: 1})
+		r.mu.Lock()
+		if err != nil || len(page.Rows) == 0 {
+			defer r.mu.Unlock()
+			return len(r.lanes), err
+		}
+		id, _, _ := strings.Cut(page.Rows[0].Name, "/")
+		if _, ok := r.lanes[id]; !ok {
+			r.lanes[id] = laneState{oldest: page.Rows[0].At.Time()}
+			g.Go(func() error {
+				defer r.endLane(id)
+				panics.Run(r.host.Log, "the replication of a bucket", func() { newLane(r, id).run(ctx) })
+				return nil
+			})
+		}
+		r.mu.Unlock()
+		after = id + "0" // which follows the slash
+	}
+}
+
+func (r *laneSet) setLane(id string, state laneState) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lanes[id] = state
+}
+
+func (r *laneSet) endLane(id string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.lanes, id)
+}
+
+// record puts the states of the lanes into the status. err is that of the queue.
+func (r *laneSet) record(ctx context.Context, err error) {
+	var oldest time.Time
+	var unreachable []string
+	failures := map[string]string{}
+	r.mu.Lock()
+	for _, id := range slices.Sorted(maps.Keys(r.lanes)) {
+		l := r.lanes[id]
+		if !l.oldest.IsZero() && (oldest.IsZero() || l.oldest.Before(oldest)) {
+			oldest = l.oldest
+		}
+		if l.isUnreachable {
+			unreachable = append(unreachable, id)
+		}
+		if l.err != nil && len(failures) < maxReportedErrors {
+			failures[id], err = journal.ErrorText(l.err), l.err
+		}
+	}
+	r.mu.Unlock()
+	r.runner.RecordAttempt(ctx, false, err)
+	trial := "" // the destination that other proxies should try
+	if len(unreachable) > 0 {
+		trial = unreachable[rand.N(len(unreachable))] // some may fail for every proxy
+	}
+	r.runner.RecordReplication(oldest.UTC(), failures, trial)
+}
+
+// checkStore returns an error unless r.store was the target's store a moment ago. Every change of a row follows it, so from
+// maxViewAge after a move, no task ends on the word of the former store.
+func (r *laneSet) checkStore(ctx context.Context) error {
+	r.mu.Lock()
+	now, valid := r.clock.Elapsed(), r.storeValid
+	r.mu.Unlock()
+	if now < valid {
+		return nil
+	}
+	if t, err := r.journal.Target(ctx, r.target.Name); err != nil {
+		return err
+	} else if t.Moved != r.target.Moved {
+		r.journal.ReloadTargets()
+		return errors.New("the target has moved")
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.storeValid = now + maxViewAge/2 // the rest is for the write of the target's record
+	return nil
+}
+
+var errRemoved = errors.New(`the target has been removed, or is no longer for this account; add it again with "apus target add", or delete the rule`)
+
+// pacer limits the bytes per second of all copies to a target.
+type pacer struct {
+	rate  int64 // 0 for no limit
+	since host.Stopwatch
+
+	mu   sync.Mutex
+	paid time.Duration // after since, when the bytes so far may have been sent
+}
+
+// wait returns when n more bytes may be sent.
+func (p *pacer) wait(ctx context.Context, n int) {
+	if p.rate == 0 {
+		return
+	}
+	const burst = 100 * time.Millisecond
+	p.mu.Lock()
+	now := p.since.Elapsed()
+	p.paid = max(p.paid, now-burst) + time.Duration(n)*time.Second/time.Duration(p.rate)
+	pause := p.paid - now
+	p.mu.Unlock()
+	_ = host.Sleep(ctx, pause) // the copy notices the end of ctx
+}

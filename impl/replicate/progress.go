@@ -1,0 +1,172 @@
+package replicate
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"apus/impl/client/info"
+	"apus/impl/journal"
+	"apus/impl/queue/rows"
+	"apus/impl/s3/replication"
+	"apus/impl/swift"
+)
+
+// The queue is the only record of replication: a version is at its destination unless it has a row. This file reads from it what
+// is pending. Each caller has read the version or the rules first, whose rows were stored before them.
+
+func (s *Service) tasks(ctx context.Context, d replication.Destination, r rows.Range) ([]task, error) {
+	page, err := s.journal.Queue(d.Target).List(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return tasksOf(page)
+}
+
+// waiting returns some of the tasks that may still have to copy a version to a destination.
+func (s *Service) waiting(ctx context.Context, c *replication.Config, d replication.Destination, key string, v version) ([]task, error) {
+	const limit = 100
+	list := func(r rows.Range) ([]task, error) {
+		r.Limit = limit
+		return s.tasks(ctx, d, r)
+	}
+	isOwn := func(t task) bool { return t.Kind == scanBucket || t.Key == key }
+	if v.Marker { // no mark names its row, so any write to its key that has begun before it may be its own
+		all, err := list(rows.Range{Prefix: d.ID + "/", Before: d.ID + "/" + swift.TimestampOf(v.At.Time().Add(clockStep)).Normal()})
+		if len(all) == limit {
+			return []task{{}}, err
+		}
+		return slices.DeleteFunc(all, func(t task) bool { return !isOwn(t) }), err
+	}
+	if v.mark.Has(d.ID) {
+		own, err := list(rows.Range{Prefix: keyPrefix(d.ID, v.mark.Begun, key)})
+		if isScanned := c.Scans(d.ID) && v.mark.Begun.Time().Before(c.Scan.Time().Add(clockStep)); err != nil || len(own) > 0 || !isScanned {
+			return own, err // otherwise the destination may have been replaced by an empty one
+		}
+	}
+	// Any scan counts, because c may be out of date. It stores the key's task before it moves on.
+	if scans, err := list(rows.Range{Prefix: scanPrefix(d.ID)}); err != nil || len(scans) > 0 {
+		return scans, err
+	}
+	return list(rows.Range{Prefix: keyPrefix(d.ID, swift.Timestamp{}, key)})
+}
+
+// VersionStatus returns the x-amz-replication-status of the version with a header, or "". s may be nil.
+func (s *Service) VersionStatus(ctx context.Context, bucket *info.ContainerInfo, key string, h http.Header) (status string) {
+	if h[replication.MarkSysmeta] == nil && bucket.Sysmeta[replication.ConfigKey] == "" || s == nil {
+		return ""
+	}
+	v := versionOf("", swift.Timestamp{}, h)
+	c, err := s.Rules(bucket)
+	if v.mark.Replica {
+		return replication.Replica
+	} else if err != nil || v.isLink {
+		return ""
+	}
+	for _, d := range c.Destinations {
+		r := c.Rule(d.ID, key, v.tags)
+		hasTagFilter := c.Any(d.ID, func(r replication.Rule) bool { return r.Tags != "" && r.Covers(key) }) // the scan may have seen other tags
+		if isScanned := r != nil && r.Existing && !hasTagFilter; !v.mark.Has(d.ID) && !isScanned {
+			continue
+		}
+		tasks, err := s.waiting(ctx, c, d, key, v)
+		if slices.ContainsFunc(tasks, func(t task) bool { return t.Failure != "" }) {
+			return replication.Failed
+		} else if status = cmp.Or(status, replication.Completed); err != nil || len(tasks) > 0 {
+			status = replication.Pending
+		}
+	}
+	return status
+}
+
+// IsPending reports whether a version or a delete marker may still have to be replicated. s may be nil.
+func (s *Service) IsPending(ctx context.Context, bucket *info.ContainerInfo, key swift.Path, id string) (bool, error) {
+	if s == nil || bucket.Sysmeta[replication.ConfigKey] == "" {
+		return false, nil
+	}
+	c, err := s.Rules(bucket)
+	if err != nil {
+		return false, err
+	}
+	v, _, err := s.sourceKey(key, bucket, c, "").version(ctx, id)
+	if v == nil {
+		return false, err
+	}
+	for _, d := range c.Destinations {
+		if v.Marker && !c.Any(d.ID, func(r replication.Rule) bool { return r.Markers }) {
+			continue
+		} else if tasks, err := s.waiting(ctx, c, d, key.Object, *v); err != nil || len(tasks) > 0 {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// Progress returns the state of a bucket's rules.
+func (s *Service) Progress(ctx context.Context, bucket *info.ContainerInfo, c *replication.Config) (p replication.Progress, err error) {
+	p.Now = s.host.Clock.Now().UTC() // before the listings
+	isExact := s.policies.IsStrong(bucket.PolicyIndex) && s.policies.IsStrong(journal.QueuePolicy)
+	byID, moved := map[string]replication.RuleProgress{}, map[string]swift.Timestamp{}
+	for _, d := range c.Destinations {
+		tasks, err := s.tasks(ctx, d, rows.Range{Prefix: d.ID + "/", Limit: pageSize})
+		if err != nil {
+			return p, err
+		}
+		t, err := s.journal.Target(ctx, d.Target)
+		if err != nil {
+			return p, err
+		}
+		moved[d.ID] = t.Moved
+		one := summarize(tasks, swift.TimestampOf(p.Now))
+		status, _, _ := s.journal.ReadStatus(ctx, d.Target) // it has only the error
+		one.Target, one.Bucket, one.Error = d.Target, d.Bucket, cmp.Or(status.Errors[d.ID], one.Error)
+		if one.Pending == 0 && !one.Scanning {
+			one.Error = ""
+		}
+		byID[d.ID] = one
+	}
+	for _, r := range c.Rules {
+		one := byID[r.Destination]
+		if one.ID, one.Disabled = r.ID, r.Disabled; !r.Existing {
+			one.Since = r.Since.Time()
+		}
+		if at := moved[r.Destination]; at.After(r.Since) && (!r.Existing || at.After(c.Scan)) {
+			one.Since = at.Time().Add(maxViewAge) // see laneSet.checkStore
+		}
+		if !isExact || r.Disabled {
+			one.Before = time.Time{}
+		}
+		p.Rules = append(p.Rules, one)
+	}
+	return p, nil
+}
+
+// summarize describes the first page of a destination's tasks, which was listed after now. A write has begun before it is
+// acknowledged, and has its closed row by then. So all that were acknowledged before the first closed row has begun are done with.
+func summarize(tasks []task, now swift.Timestamp) (p replication.RuleProgress) {
+	before := now
+	for i, t := range tasks {
+		isLast := i == pageSize-1
+		if t.Open && !isLast {
+			continue
+		}
+		if t.begun().Before(before) {
+			before = t.begun()
+		}
+		if p.More = isLast; t.Kind == scanBucket || t.Kind == copyKey && !t.Open {
+			p.Scanning = true
+		}
+		if t.Kind != scanBucket {
+			p.Pending++
+		}
+		if t.Failure != "" {
+			p.Failed, p.Error = p.Failed+1, cmp.Or(p.Error, t.Failure)
+		}
+	}
+	if !before.IsZero() {
+		p.Before = before.Time()
+	}
+	return p
+}
