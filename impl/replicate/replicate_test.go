@@ -350,7 +350,7 @@ func TestReplicationRefusals(t *testing.T) {
 		w.S3(200, "PUT", "/copy", "")
 		require.Contains(w.T, putRules(w, 400, "data", copyRule("copy", everything)), "does not have versioning")
 		w.S3(200, "PUT", "/copy?versioning", enabled)
-		for journaltest.Rule, want := range map[string]string{
+		for rule, want := range map[string]string{
 			"":                           "MalformedXML",
 			copyRule("data", everything): "source bucket itself",
 			copyRule("copy", "<Filter>logs/</Filter>"):                                               "MalformedXML",
@@ -360,7 +360,7 @@ func TestReplicationRefusals(t *testing.T) {
 			copyRule("copy", "<Filter><Tag><Key>k</Key><Value>v</Value></Tag></Filter>"+withMarkers): "cannot replicate delete markers",
 			strings.Replace(copyRule("copy", everything), "aws:s3::", "minio:replication::hook", 1):  "no S3 target",
 		} {
-			require.Contains(w.T, putRules(w, 400, "data", journaltest.Rule), want)
+			require.Contains(w.T, putRules(w, 400, "data", rule), want)
 		}
 		w.Subscribe(400, journaltest.Rule("arn:aws:sqs:us-east-1:test:site", journaltest.AllEvents))
 		w.S3(404, "GET", "/data?replication", "")
