@@ -142,11 +142,14 @@ func (j *Journal) parseTarget(ctx context.Context, name string, params url.Value
 		return t, err
 	}
 	for account := range strings.SplitSeq(params.Get("Accounts"), ",") {
-		if account = strings.TrimSpace(account); account == "" {
+		account = strings.TrimSpace(account)
+		if account == "" {
 			return t, iamapi.Errorf("ValidationError", "A target needs the accounts whose buckets may use it, separated by commas, or * for all.")
-		} else if strings.ContainsFunc(account, unicode.IsControl) {
+		}
+		if strings.ContainsFunc(account, unicode.IsControl) {
 			return t, iamapi.Errorf("ValidationError", "The account %.64q has a control character; remove it.", account)
-		} else if account != "*" {
+		}
+		if account != "*" {
 			account = j.iam.SwiftAccount(account)
 		}
 		t.Accounts = append(t.Accounts, account)
@@ -196,7 +199,8 @@ func (j *Journal) admitTarget(ctx context.Context, name string, replicates bool)
 func (j *Journal) storeTarget(ctx context.Context, t *Target) error {
 	_, err := j.directory().Update(ctx, recordOf(t.Name), func(r *directory.Record) error {
 		old, _ := targetOf(r) // a damaged one can be replaced
-		if t.Moved = old.Moved; old.Replicates && old.Identity() != t.Identity() {
+		t.Moved = old.Moved
+		if old.Replicates && old.Identity() != t.Identity() {
 			t.Moved = swift.TimestampOf(j.host.Clock.Now())
 		}
 		text, _ := json.Marshal(t) // plain data
@@ -213,7 +217,8 @@ func (j *Journal) listTargets(ctx context.Context) ([]Report, error) {
 		r, _, err := j.report(ctx, t)
 		if err != nil {
 			return nil, fmt.Errorf("the queue of the target %q: %w", t.Name, err)
-		} else if !r.removed {
+		}
+		if !r.removed {
 			reports = append(reports, r)
 		}
 	}
@@ -240,9 +245,11 @@ func (j *Journal) discard(ctx context.Context, t Target, before string) (Discard
 	}
 	for _, r := range ranges {
 		r.Limit = discardPage
-		if page, err := q.List(ctx, r); err != nil {
+		page, err := q.List(ctx, r)
+		if err != nil {
 			return Discarded{}, err
-		} else if len(page.Rows) > 0 {
+		}
+		if len(page.Rows) > 0 {
 			return Discarded{len(page.Rows), end.Normal()}, q.Remove(ctx, now, page.Rows...)
 		}
 	}

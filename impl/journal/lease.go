@@ -128,7 +128,8 @@ func (l *lease) write(ctx context.Context, status Status, conditional bool) erro
 		req.Header.Set(swift.BackendIfMatch, l.etag)
 	}
 	resp := l.proxy.Serve(ctx, req)
-	switch resp.Discard(); {
+	resp.Discard()
+	switch {
 	case resp.OK():
 		l.etag, l.unchanged = resp.Header.Get("Etag"), host.StartStopwatch()
 		return nil

@@ -42,7 +42,8 @@ func (j *Journal) report(ctx context.Context, t Target) (r Report, isDue bool, e
 		page, err := j.Queue(t.Name).List(ctx, rows.Range{Prefix: prefix, Limit: 1})
 		if err != nil {
 			return r, false, err
-		} else if len(page.Rows) == 0 {
+		}
+		if len(page.Rows) == 0 {
 			break
 		}
 		if t.Replicates { // a removed one is shown for as long as rules use it
@@ -67,7 +68,8 @@ func (j *Journal) report(ctx context.Context, t Target) (r Report, isDue bool, e
 // publish makes a report known to Reports and to the metrics.
 func (j *Journal) publish(r Report) {
 	j.mu.Lock()
-	if j.mu.reports[r.Name] = r; r.removed {
+	j.mu.reports[r.Name] = r
+	if r.removed {
 		delete(j.mu.reports, r.Name)
 	}
 	j.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 const (
 	// IdleTime is how long the holder of a lease keeps it after the last row.
 	IdleTime = 15 * time.Second
-	// checkInterval is how often each proxy looks for rows that no one delivers, such as the object-expirer'r.
+	// checkInterval is how often each proxy looks for rows that no one delivers, such as the object-expirer's.
 	checkInterval = 10 * time.Second
 	// releaseTimeout limits the release of the lease by a proxy that is stopping.
 	releaseTimeout = time.Second
@@ -122,7 +122,8 @@ func (r *Runner) hold(ctx context.Context) error {
 		err = r.renew(ctx)
 	}
 	stop()
-	if _ = g.Wait(); err != nil && ctx.Err() == nil { // the workers have no error
+	_ = g.Wait() // the workers have no error
+	if err != nil && ctx.Err() == nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
@@ -173,10 +174,10 @@ func (r *Runner) RecordDelivery(hasDelivered bool) {
 }
 
 // RecordReplication records the fields of the Status that have these names.
-func (r *Runner) RecordReplication(oldest time.Time, errors map[string]string, unreachable string) {
+func (r *Runner) RecordReplication(oldest time.Time, laneErrors map[string]string, unreachable string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.status.Oldest, r.mu.status.Errors, r.mu.status.Unreachable = oldest, errors, unreachable
+	r.mu.status.Oldest, r.mu.status.Errors, r.mu.status.Unreachable = oldest, laneErrors, unreachable
 }
 
 // RecordAttempt records the outcome of an attempt. The target counts as failing while the last first attempt or the last
@@ -195,7 +196,8 @@ func (r *Runner) RecordAttempt(ctx context.Context, isRetry bool, err error) {
 	case failing && !status.Failing:
 		r.journal.host.Log.Warn("cannot deliver to a target; keeping its backlog and retrying", "target", r.Target.Name, "error", err)
 	}
-	if status.Failing = failing; err != nil {
+	status.Failing = failing
+	if err != nil {
 		status.LastError, status.LastErrorAt = ErrorText(err), r.journal.host.Clock.Now().UTC()
 		if !r.Target.Replicates || r.mu.reread.Elapsed() >= checkInterval { // replication reports its state much more often
 			r.mu.reread = host.StartStopwatch()

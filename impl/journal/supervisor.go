@@ -34,7 +34,8 @@ func (j *Journal) Run(ctx context.Context, newConsumer func(*Runner) Consumer) {
 	wait, failing := time.Second, false // the storage servers of this process may still be starting
 	for j.targetsChanged.Wait(ctx, wait) == nil {
 		targets, err := j.targets(ctx)
-		if wait = maxTargetsAge; err != nil {
+		wait = maxTargetsAge
+		if err != nil {
 			wait = checkInterval
 		}
 		if failing { // a single failure is usual while a cluster starts
@@ -42,9 +43,11 @@ func (j *Journal) Run(ctx context.Context, newConsumer func(*Runner) Consumer) {
 		}
 		failing = err != nil
 		for _, t := range targets {
-			if old, ok := runners[t.Name]; ok && reflect.DeepEqual(old.target, t) {
+			old, ok := runners[t.Name]
+			if ok && reflect.DeepEqual(old.target, t) {
 				continue
-			} else if ok {
+			}
+			if ok {
 				old.stop()
 			}
 			runners[t.Name] = j.start(ctx, t, newConsumer)

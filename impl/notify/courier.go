@@ -90,9 +90,11 @@ func (c *courier) deliver(ctx context.Context) {
 			err = nil
 		}
 		c.record(ctx, err)
-		if c.adjustBackoff(err != nil); host.Sleep(ctx, max(pollInterval, c.backoff)) != nil {
+		c.adjustBackoff(err != nil)
+		if host.Sleep(ctx, max(pollInterval, c.backoff)) != nil {
 			return
-		} else if sawRows || err != nil || c.hasRetries.Load() {
+		}
+		if sawRows || err != nil || c.hasRetries.Load() {
 			idle = host.StartStopwatch()
 		}
 	}
@@ -130,7 +132,8 @@ func (c *courier) record(ctx context.Context, err error) {
 // is down from one that fails for all of those events. It returns the row if that is done with.
 func (c *courier) probe(ctx context.Context, after string) (done []rows.Row) {
 	page, err := c.queue.List(ctx, rows.Range{After: max(after, c.probed), Before: c.journal.DueBefore(), Limit: pageSize})
-	if c.probed = ""; err != nil || len(page.Rows) == 0 {
+	c.probed = ""
+	if err != nil || len(page.Rows) == 0 {
 		return nil
 	}
 	page.Rows = page.Rows[len(page.Rows)-1:]
@@ -164,7 +167,8 @@ func (c *courier) retry(ctx context.Context) {
 		page, err := c.queue.List(ctx, rows.Range{Prefix: journal.RetryPrefix, After: after, Limit: retryPageSize})
 		c.hasRetries.Store(len(page.Rows) > 0 || cmp.Or(err, failure) != nil)
 		var done []rows.Row
-		if after = ""; len(page.Rows) > 0 {
+		after = ""
+		if len(page.Rows) > 0 {
 			done, _, err = c.consume(ctx, page)
 			if failed := c.queue.Remove(ctx, c.host.Clock.Now(), done...); failed != nil {
 				done, err = nil, failed
@@ -173,11 +177,13 @@ func (c *courier) retry(ctx context.Context) {
 		if len(page.Rows) == retryPageSize {
 			after = page.Rows[retryPageSize-1].Name
 		}
-		if failure = cmp.Or(err, failure); failure != nil || after == "" {
+		failure = cmp.Or(err, failure)
+		if failure != nil || after == "" {
 			c.record(ctx, failure)
 		}
+		c.adjustBackoff(err != nil && len(done) == 0)
 		// The loop's condition sees the errors of these waits.
-		switch c.adjustBackoff(err != nil && len(done) == 0); {
+		switch {
 		case c.backoff > 0:
 			_ = host.Sleep(ctx, c.backoff)
 		case c.hasDeferred && len(page.Rows) > 0, after == "" && (failure != nil || len(page.Rows) > 0):
@@ -196,7 +202,8 @@ func (c *courier) adjustBackoff(failed bool) {
 	if c.retries {
 		limit = maxBackoff
 	}
-	if c.backoff = min(max(2*c.backoff, firstBackoff), limit); !failed {
+	c.backoff = min(max(2*c.backoff, firstBackoff), limit)
+	if !failed {
 		c.backoff = 0
 	}
 }
@@ -275,7 +282,8 @@ func (c *courier) send(ctx context.Context, letters []letter) (done, refused []r
 func (c *courier) withoutWaiting(letters []letter) []letter {
 	names, keys := map[string]bool{}, map[string]bool{}
 	for _, o := range c.overdue {
-		if names[o.row.Name] = true; o.age.Elapsed() < keyPatience {
+		names[o.row.Name] = true
+		if o.age.Elapsed() < keyPatience {
 			keys[o.Key] = true
 		}
 	}
@@ -328,7 +336,8 @@ func (c *courier) post(ctx context.Context, letters []letter) (outcomes []sentLe
 func (c *courier) reorder(letters []letter) {
 	if c.backoff == 0 {
 		return
-	} else if c.retries {
+	}
+	if c.retries {
 		rand.Shuffle(len(letters), func(i, j int) { letters[i], letters[j] = letters[j], letters[i] })
 		return
 	}

@@ -35,7 +35,8 @@ func (s *Service) look(ctx context.Context, open entry) (next []rows.Row, err er
 	if found != nil && found.Sequencer != d.Reported && open.Rule.Selects(found.Name, found.Key) {
 		d.Reported, next = found.Sequencer, append(next, s.newRow("", now, entry{Event: *found, Rule: open.Rule}))
 	}
-	if d.Looks, d.Complete = d.Looks+1, d.Complete+1; err != nil || k.Incomplete {
+	d.Looks, d.Complete = d.Looks+1, d.Complete+1
+	if err != nil || k.Incomplete {
 		d.Complete = 0
 	}
 	if !final && d.Complete < journal.CompleteLooks {
@@ -84,7 +85,8 @@ func (k finder) findObject(ctx context.Context, e *notification.Event, d *doubt,
 	o, version := current, current.Header.Get(journal.VersionIDHeader)
 	if !current.Exists {
 		return nil, nil
-	} else if current.Header["X-Symlink-Target"] != nil && version != "" && version != journal.NullVersion {
+	}
+	if current.Header["X-Symlink-Target"] != nil && version != "" && version != journal.NullVersion {
 		var err error
 		if o, err = k.Head(ctx, version); err != nil {
 			return nil, err

@@ -97,7 +97,8 @@ func (all *listeners) add(l *Listener, cache web.Cache) error {
 	}
 	if all.mu.count == MaxListeners || ofAccount == MaxAccountListeners {
 		return ErrTooManyListeners
-	} else if all.mu.buckets == nil {
+	}
+	if all.mu.buckets == nil {
 		all.mu.buckets = map[swift.Path]*subscription{}
 	}
 	if all.mu.buckets[l.bucket] == nil {
@@ -144,7 +145,8 @@ func (all *listeners) subscribe(ctx context.Context, bucket swift.Path, on bool)
 	}
 	req.Header.Set(prefix+listenerKey+all.journal.ProxyID(), until)
 	resp := all.next.Serve(ctx, req)
-	if resp.Discard(); !resp.OK() {
+	resp.Discard()
+	if !resp.OK() {
 		return rows.Unexpected(req, resp)
 	}
 	return nil
@@ -241,7 +243,8 @@ func (all *listeners) update(ctx context.Context, bucket swift.Path) error {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	sub := all.mu.buckets[bucket]
-	if sub.age = host.StartStopwatch(); !hasListeners || err != nil {
+	sub.age = host.StartStopwatch()
+	if !hasListeners || err != nil {
 		for _, l := range sub.listeners {
 			l.closeLocked()
 		}

@@ -43,7 +43,8 @@ func New(env *middleware.Env, j *journal.Journal, next web.Handler, keys directo
 // TargetOf returns the name of the target that an ARN stands for, or "" if the account may use none.
 func (s *Service) TargetOf(ctx context.Context, account, arn string) (string, error) {
 	for _, name := range notification.TargetNames(arn) {
-		if name = strings.ToLower(name); !journal.IsTargetName(name) {
+		name = strings.ToLower(name)
+		if !journal.IsTargetName(name) {
 			continue
 		}
 		t, err := s.journal.Target(ctx, name)

@@ -42,7 +42,8 @@ func (l *lane) work(ctx context.Context, v *view, tasks []task) {
 		var next []rows.Row
 		var isFinal bool
 		var err error
-		switch k.Incomplete = false; {
+		k.Incomplete = false
+		switch {
 		case t.Kind == scanBucket:
 			next, err = l.scan(ctx, t)
 		case t.Kind == copyAttributes, v.to.KeepsIDs:
@@ -59,7 +60,8 @@ func (l *lane) work(ctx context.Context, v *view, tasks []task) {
 		if err == nil && !looksAgain && l.mayArriveLate(t) {
 			looksAgain, next = true, append(next, l.secondLook(t))
 		}
-		if changes = slices.Concat(changes, next, l.conclude(t, outcome{isFinal, !k.Incomplete, err})); IsTransient(err) {
+		changes = slices.Concat(changes, next, l.conclude(t, outcome{isFinal, !k.Incomplete, err}))
+		if IsTransient(err) {
 			l.postpone(t, tasks[i+1:])
 			break
 		}
@@ -125,37 +127,49 @@ type outcome struct {
 func (l *lane) conclude(t task, o outcome) []rows.Row {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	a, now := l.attemptsAt(t), l.host.Clock.Now()
-	if a.count, a.complete = a.count+1, a.complete+1; o.err != nil || !o.isComplete {
+	a := l.attemptsAt(t)
+	a.count++
+	a.complete++
+	if o.err != nil || !o.isComplete {
 		a.complete = 0
 	}
 	if o.err != nil {
-		a.failures, a.err = a.failures+1, fmt.Errorf("%s: %w", t.Bucket, o.err)
-		if a.failures > 1 {
-			l.taskErr = cmp.Or(l.taskErr, a.err)
-		}
-		pause := firstBackoff << min(a.failures-1, 10)
-		if a.due = l.clock.Elapsed() + min(pause, maxBackoff); IsTransient(o.err) {
-			return nil
-		}
-		if a.due = l.clock.Elapsed() + min(pause, maxRetryInterval); !isFirstRefusal(t, a) {
-			return nil
-		}
-		t.Failure = journal.ErrorText(o.err)
-		failed := t.replacing()
-		l.attempts[attemptKey{failed.Name, failed.At}] = a
-		return []rows.Row{failed}
+		return l.concludeFailureLocked(t, a, o.err)
 	}
-	if a.failures = 0; t.Kind == scanBucket {
+	a.failures = 0
+	if t.Kind == scanBucket {
 		a.due = l.clock.Elapsed() + time.Second
 		return nil
-	} else if !o.isFinal && a.complete < journal.CompleteLooks {
+	}
+	if !o.isFinal && a.complete < journal.CompleteLooks {
 		a.due = l.clock.Elapsed() + journal.LookInterval(a.count)
 		return nil
 	}
 	delete(l.attempts, attemptKey{t.row.Name, t.row.At})
 	l.metrics.EmitCount(event.Count{Name: "replication.completed", Value: 1})
-	return []rows.Row{t.row.Tombstone(now)}
+	return []rows.Row{t.row.Tombstone(l.host.Clock.Now())}
+}
+
+// concludeFailureLocked schedules the next attempt. If the destination keeps refusing the task, it returns a row that says so.
+func (l *lane) concludeFailureLocked(t task, a *attempts, err error) []rows.Row {
+	a.failures++
+	a.err = fmt.Errorf("%s: %w", t.Bucket, err)
+	if a.failures > 1 {
+		l.taskErr = cmp.Or(l.taskErr, a.err)
+	}
+	pause := firstBackoff << min(a.failures-1, 10)
+	if IsTransient(err) {
+		a.due = l.clock.Elapsed() + min(pause, maxBackoff)
+		return nil
+	}
+	a.due = l.clock.Elapsed() + min(pause, maxRetryInterval)
+	if !isFirstRefusal(t, a) {
+		return nil
+	}
+	t.Failure = journal.ErrorText(err)
+	failed := t.replacing()
+	l.attempts[attemptKey{failed.Name, failed.At}] = a
+	return []rows.Row{failed}
 }
 
 // isFirstRefusal reports whether a task has just become one that has failed. A race with a deletion ends sooner.

@@ -42,7 +42,8 @@ func (s *Service) Compare(ctx context.Context, after swift.Path, bucket *info.Co
 			})
 		}
 		err = g.Wait()
-		if to.Transport.(*http.Transport).CloseIdleConnections(); err != nil {
+		to.Transport.(*http.Transport).CloseIdleConnections()
+		if err != nil {
 			return sum, err
 		}
 		for _, r := range results {
@@ -57,7 +58,8 @@ func (s *Service) openDestination(ctx context.Context, from swift.Path, bucket *
 	t, err := s.journal.Target(ctx, d.Target)
 	if err != nil {
 		return nil, err
-	} else if !t.Serves(from.Account) {
+	}
+	if !t.Serves(from.Account) {
 		return nil, errRemoved
 	}
 	store, err := target.NewStore(s.host, t.Config)

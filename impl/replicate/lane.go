@@ -91,7 +91,8 @@ func (l *lane) run(ctx context.Context) {
 		}
 		if host.Sleep(ctx, pause) != nil {
 			return
-		} else if sawRows || err != nil {
+		}
+		if sawRows || err != nil {
 			idle = host.StartStopwatch()
 		}
 	}
@@ -121,7 +122,8 @@ func (l *lane) goRound(ctx context.Context) (sawRows bool, err error) {
 			oldest = tasks[first].row.At.Time()
 		}
 		for i, t := range tasks {
-			if tasks[i].inherited = l.runner.Inherits() && ready < taskPage && t.row.At.Time().Before(l.begun); !t.Open && t.Failure == "" {
+			tasks[i].inherited = l.runner.Inherits() && ready < taskPage && t.row.At.Time().Before(l.begun)
+			if !t.Open && t.Failure == "" {
 				ready++
 			}
 		}
@@ -154,7 +156,8 @@ func (l *lane) report(oldest time.Time) {
 func (l *lane) endRound(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.roundErr = err; err != nil {
+	l.roundErr = err
+	if err != nil {
 		return
 	}
 	first := ""
@@ -176,7 +179,8 @@ func (l *lane) isDue(t task) bool {
 	if a := l.attempts[attemptKey{t.row.Name, t.row.At}]; a != nil {
 		a.round = l.round
 		return l.clock.Elapsed() >= a.due
-	} else if len(l.attempts) >= maxUnfinished {
+	}
+	if len(l.attempts) >= maxUnfinished {
 		return false
 	}
 	return !t.Open || l.host.Clock.Now().Sub(t.row.At.Time()).Abs() >= journal.DoubtAge // the writer's clock may be ahead
@@ -186,9 +190,11 @@ func (l *lane) isDue(t task) bool {
 func (l *lane) startAll(ctx context.Context, tasks []task) error {
 	if len(tasks) == 0 {
 		return nil
-	} else if err := l.refresh(ctx, tasks[0].path()); err != nil {
+	}
+	if err := l.refresh(ctx, tasks[0].path()); err != nil {
 		return err
-	} else if l.view.to == nil {
+	}
+	if l.view.to == nil {
 		return l.drop(ctx, tasks)
 	}
 	var keys []string
@@ -223,7 +229,8 @@ func (l *lane) startAll(ctx context.Context, tasks []task) error {
 func (l *lane) setBusy(key string, busy bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.busy[key] = busy; !busy {
+	l.busy[key] = busy
+	if !busy {
 		delete(l.busy, key)
 	}
 }

@@ -64,9 +64,11 @@ func (c *consumer) runLanes(ctx context.Context) {
 	var g panics.Group
 	for idle := host.StartStopwatch(); idle.Elapsed() < journal.IdleTime; {
 		running, err := r.startLanes(ctx, &g)
-		if r.record(ctx, err); host.Sleep(ctx, time.Second+time.Duration(running)*50*time.Millisecond) != nil { // each lane costs a listing
+		r.record(ctx, err)
+		if host.Sleep(ctx, time.Second+time.Duration(running)*50*time.Millisecond) != nil { // each lane costs a listing
 			break
-		} else if running > 0 || err != nil {
+		}
+		if running > 0 || err != nil {
 			idle = host.StartStopwatch()
 		}
 	}
@@ -144,9 +146,11 @@ func (r *laneSet) checkStore(ctx context.Context) error {
 	if now < valid {
 		return nil
 	}
-	if t, err := r.journal.Target(ctx, r.target.Name); err != nil {
+	t, err := r.journal.Target(ctx, r.target.Name)
+	if err != nil {
 		return err
-	} else if t.Moved != r.target.Moved {
+	}
+	if t.Moved != r.target.Moved {
 		r.journal.ReloadTargets()
 		return errors.New("the target has moved")
 	}

@@ -62,7 +62,8 @@ func (s *Service) VersionStatus(ctx context.Context, bucket *info.ContainerInfo,
 	c, err := s.Rules(bucket)
 	if v.mark.Replica {
 		return replication.Replica
-	} else if err != nil || v.isLink {
+	}
+	if err != nil || v.isLink {
 		return ""
 	}
 	for _, d := range c.Destinations {
@@ -74,7 +75,9 @@ func (s *Service) VersionStatus(ctx context.Context, bucket *info.ContainerInfo,
 		tasks, err := s.waiting(ctx, c, d, key, v)
 		if slices.ContainsFunc(tasks, func(t task) bool { return t.Failure != "" }) {
 			return replication.Failed
-		} else if status = cmp.Or(status, replication.Completed); err != nil || len(tasks) > 0 {
+		}
+		status = cmp.Or(status, replication.Completed)
+		if err != nil || len(tasks) > 0 {
 			status = replication.Pending
 		}
 	}
@@ -97,7 +100,8 @@ func (s *Service) IsPending(ctx context.Context, bucket *info.ContainerInfo, key
 	for _, d := range c.Destinations {
 		if v.Marker && !c.Any(d.ID, func(r replication.Rule) bool { return r.Markers }) {
 			continue
-		} else if tasks, err := s.waiting(ctx, c, d, key.Object, *v); err != nil || len(tasks) > 0 {
+		}
+		if tasks, err := s.waiting(ctx, c, d, key.Object, *v); err != nil || len(tasks) > 0 {
 			return true, err
 		}
 	}
@@ -129,7 +133,8 @@ func (s *Service) Progress(ctx context.Context, bucket *info.ContainerInfo, c *r
 	}
 	for _, r := range c.Rules {
 		one := byID[r.Destination]
-		if one.ID, one.Disabled = r.ID, r.Disabled; !r.Existing {
+		one.ID, one.Disabled = r.ID, r.Disabled
+		if !r.Existing {
 			one.Since = r.Since.Time()
 		}
 		if at := moved[r.Destination]; at.After(r.Since) && (!r.Existing || at.After(c.Scan)) {
@@ -155,7 +160,8 @@ func summarize(tasks []task, now swift.Timestamp) (p replication.RuleProgress) {
 		if t.begun().Before(before) {
 			before = t.begun()
 		}
-		if p.More = isLast; t.Kind == scanBucket || t.Kind == copyKey && !t.Open {
+		p.More = isLast
+		if t.Kind == scanBucket || t.Kind == copyKey && !t.Open {
 			p.Scanning = true
 		}
 		if t.Kind != scanBucket {

@@ -45,7 +45,8 @@ func (l *lane) scan(ctx context.Context, t task) ([]rows.Row, error) {
 	keys, err := l.keysAfter(ctx, t.path(), pageSize)
 	if err != nil {
 		return nil, err
-	} else if len(keys) == 0 {
+	}
+	if len(keys) == 0 {
 		return []rows.Row{t.row.Tombstone(now)}, nil
 	}
 	var tasks []rows.Row

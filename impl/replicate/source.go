@@ -249,42 +249,58 @@ const clockStep = time.Minute
 
 // versionsOf returns the versions that a task is about. isFinal reports that it can never be about others.
 func (k sourceKey) versionsOf(ctx context.Context, t task) (wanted []replica.Version, isFinal bool, err error) {
-	hasID := t.Version != "" && t.Version != journal.NullVersion
-	if t.Kind == copyAttributes || hasID && t.Kind != copyRestored {
-		v, isDeleted, err := k.version(ctx, cmp.Or(t.Version, journal.NullVersion))
-		if v == nil { // without a tombstone, it may be on nodes that have not responded
-			return nil, isDeleted || !hasID, err
-		}
-		isWanted := true
-		if v.Replica {
-			isWanted, err = k.copiesReplicaChanges(ctx)
-		}
-		return pick([]version{*v}, func(version) bool { return isWanted }), !t.Open, err
-	}
-	if t.Kind == copyRestored {
+	switch {
+	case t.Kind == copyRestored:
 		v, err := k.restored(ctx)
-		if v != nil {
-			wanted = pick([]version{*v}, func(version) bool { return true })
+		if v != nil && !v.isLink {
+			wanted = []replica.Version{v.Version}
 		}
 		return wanted, !t.Open, err
+	case t.Kind == copyAttributes, t.hasVersionID():
+		return k.namedVersion(ctx, t)
 	}
+	return k.searchVersions(ctx, t)
+}
+
+// namedVersion is versionsOf for a task that names its version.
+func (k sourceKey) namedVersion(ctx context.Context, t task) (wanted []replica.Version, isFinal bool, err error) {
+	v, isDeleted, err := k.version(ctx, cmp.Or(t.Version, journal.NullVersion))
+	if v == nil { // without a tombstone, it may be on nodes that have not responded
+		return nil, isDeleted || !t.hasVersionID(), err
+	}
+	isWanted := true
+	if v.Replica {
+		isWanted, err = k.copiesReplicaChanges(ctx)
+	}
+	if isWanted && !v.isLink {
+		wanted = []replica.Version{v.Version}
+	}
+	return wanted, !t.Open, err
+}
+
+// searchVersions is versionsOf for a task that knows only when its write began, or that is about the whole key.
+func (k sourceKey) searchVersions(ctx context.Context, t task) (wanted []replica.Version, isFinal bool, err error) {
 	if _, err := k.Head(ctx, ""); err != nil { // it finishes the key's last write
 		return nil, false, err
 	}
 	after, isWanted := t.begun(), k.selects
 	earlier := swift.NewTimestamp(max(0, after.Ticks()-int64(clockStep/time.Second)*swift.TicksPerSecond), 0)
 	switch {
-	case after.IsZero():
+	case after.IsZero(): // all that the rules select
 	case t.Kind == copyKey:
-		after, isWanted = earlier, func(v version) bool { return !v.Replica && k.selects(v) }
+		after = earlier
+		isWanted = func(v version) bool { return !v.Replica && k.selects(v) }
 	case t.Kind == copyMarker:
-		after, isWanted = swift.NewTimestamp(after.Ticks()-1, 0), func(v version) bool { return v.Marker && !v.Replica }
+		after = swift.NewTimestamp(after.Ticks()-1, 0)
+		isWanted = func(v version) bool { return v.Marker && !v.Replica }
 	default:
-		after, isWanted = earlier, func(v version) bool { return v.mark.Begun == t.begun() && !v.restored }
+		after = earlier
+		isWanted = func(v version) bool { return v.mark.Begun == t.begun() && !v.restored }
 	}
 	all, err := k.versions(ctx, after, replica.Latest)
 	wanted = pick(all, isWanted)
-	return wanted, !t.Open || t.Kind == copyVersion && len(wanted) > 0, err
+	foundOwnVersion := t.Kind == copyVersion && len(wanted) > 0
+	return wanted, !t.Open || foundOwnVersion, err
 }
 
 // copiesReplicaChanges reports whether a rule has ReplicaModifications. It reads the rules, because k.config may be older than the change.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 
+	"apus/impl/journal"
 	"apus/impl/queue/rows"
 	"apus/impl/replicate/replica"
 	"apus/impl/swift"
@@ -72,6 +73,8 @@ func (t task) scan() swift.Timestamp {
 	return at
 }
 
+func (t task) hasVersionID() bool { return t.Version != "" && t.Version != journal.NullVersion }
+
 func (t task) path() swift.Path {
 	return swift.Path{Account: t.Account, Container: t.Bucket, Object: t.Key}
 }
@@ -91,7 +94,8 @@ func tasksOf(page rows.Page) ([]task, error) {
 	all := make([]task, len(page.Rows))
 	for i, r := range page.Rows {
 		text, err := base64.RawURLEncoding.DecodeString(r.Value)
-		if all[i].row = r; err == nil {
+		all[i].row = r
+		if err == nil {
 			err = json.Unmarshal(text, &all[i])
 		}
 		if err != nil {
