@@ -2,8 +2,7 @@
 // deleted objects. It chains two filters, one for each kind of versioning: first package
 // legacy (X-Versions-Location and X-History-Location), then package versioning
 // (X-Versions-Enabled), which package bucket wraps. A container uses at most one kind.
-// Package journal precedes both, because every proxy has this filter, and the writes that reach it
-// are still those of clients.
+// The daemon puts package journaling before both.
 package versionedwrites
 
 import (
@@ -11,7 +10,6 @@ import (
 
 	"apus/impl/bucket"
 	"apus/impl/config"
-	"apus/impl/journal"
 	"apus/impl/middleware"
 	"apus/impl/middleware/versionedwrites/legacy"
 	"apus/impl/swift"
@@ -20,7 +18,7 @@ import (
 
 var _ middleware.Constructor = New
 
-// New reads allow_versioned_writes and allow_object_versioning.
+// New reads allow_versioned_writes and allow_object_versioning. The filter's handler is a legacy.Filter.
 func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	mode := legacy.ByContainer
 	text := opts.String("allow_versioned_writes", "")
@@ -33,10 +31,10 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	case text != "":
 		mode = legacy.Forbidden
 	}
-	eventsFilter, legacyFilter := journal.New(env), legacy.New(env, mode)
+	legacyFilter := legacy.New(env, mode)
 	if !opts.Bool("allow_object_versioning", false) {
 		bucketFilter := bucket.New(env)
-		return func(next web.Handler) web.Handler { return eventsFilter(legacyFilter(bucketFilter(next))) }, nil
+		return func(next web.Handler) web.Handler { return legacyFilter(bucketFilter(next)) }, nil
 	}
 	if env.Info.Public()["symlink"] == nil {
 		return nil, swift.E("versionedwrites.New", "", swift.Invalid, errors.New(
@@ -44,5 +42,5 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	env.Info.Register("object_versioning", map[string]any{})
 	versioningFilter := bucket.NewWithVersioning(env)
-	return func(next web.Handler) web.Handler { return eventsFilter(legacyFilter(versioningFilter(next))) }, nil
+	return func(next web.Handler) web.Handler { return legacyFilter(versioningFilter(next)) }, nil
 }
