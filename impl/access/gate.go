@@ -28,6 +28,15 @@ func (g *Gate) Check(ctx context.Context, req *web.Request, sender any, authoriz
 	return g.CheckEffects(ctx, req, Attempt{Sender: known, Effects: req.Effects()}, authorize)
 }
 
+// CheckSyncPeer applies the Gate hook of a request, if it has one, after container_sync has verified the request's
+// signature. Auth filters pass such a request on without setting Authorize, so nothing else would call the hook.
+func CheckSyncPeer(ctx context.Context, req *web.Request) *web.Response {
+	if req.Gate == nil {
+		return nil
+	}
+	return req.Gate(ctx, req, SyncPeer(), web.Allow)
+}
+
 // Attempt is what a Gate decides about.
 type Attempt struct {
 	Sender  Sender // nil if it is unidentified

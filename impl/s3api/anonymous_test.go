@@ -13,7 +13,7 @@ import (
 	"apus/impl/web"
 )
 
-// An auth filter before s3api sets its authorizer before the Veto and Review hooks exist.
+// An auth filter before s3api sets its authorizer before the Gate hook exists.
 func TestUnsignedRequestAfterAuthFilter(t *testing.T) {
 	w := newSwiftACLWorld(t)
 	for _, bucket := range []string{"links", "blocked"} {

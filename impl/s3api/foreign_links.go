@@ -72,7 +72,7 @@ func isArchivedName(name string) bool {
 func (f *filter) noteAuthor(ctx context.Context, req *web.Request) *web.Response {
 	switch {
 	case !req.StoresLink() || req.Source == versioningSource:
-	case !req.Owner:
+	case !req.ActsAsOwner():
 		req.Meta.ForeignLink.Store(true)
 	case req.Method == http.MethodPost:
 		head := req.PreAuthorized(http.MethodHead, req.Path, source)

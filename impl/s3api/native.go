@@ -21,13 +21,13 @@ const (
 
 // serveNative passes on a Swift API request.
 func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Response {
-	req.Gate, req.Veto, req.Bar = f.gateNative, f.gateUnlessPassed, f.admitNative
-	if req.Authorize != nil { // set by tempurl
+	req.Gate = f.gateNative
+	if req.Authorize != nil { // set by tempurl, or by an auth filter that precedes s3api
 		req.Decide(req.Authorize)
 	}
 	f.watchManifests(req)
-	if req.Verbatim { // container sync has verified a signature, and no auth filter runs Bar
-		if denial := req.Bar(ctx, req); denial != nil {
+	if req.Verbatim { // container_sync has verified a signature
+		if denial := access.CheckSyncPeer(ctx, req); denial != nil {
 			return denial
 		}
 	}
@@ -47,36 +47,20 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 	return f.next.Serve(ctx, req)
 }
 
-// gateNative is the Gate hook of a Swift API request.
+// gateNative is the web.Gate of a Swift API request.
 func (f *filter) gateNative(ctx context.Context, req *web.Request, sender any, authorize web.Authorizer) *web.Response {
-	return f.gate.Check(ctx, req, sender, func(ctx context.Context, req *web.Request) *web.Response {
+	byEffectiveACL := func(ctx context.Context, req *web.Request) *web.Response {
 		return f.reviewAccess(ctx, req, authorize, direct)
-	})
+	}
+	if denial := f.gate.Check(ctx, req, sender, byEffectiveACL); denial != nil {
+		return denial
+	}
+	return f.prepareNativeWrite(ctx, req)
 }
 
-// gateUnlessPassed is the Veto hook of a Swift API request. It applies the gate for a filter that has allowed the request itself.
-func (f *filter) gateUnlessPassed(ctx context.Context, req *web.Request) *web.Response {
-	if req.PassedGate() {
-		return nil
-	}
-	return f.gate.Check(ctx, req, nil, web.Allow)
-}
-
-// admitNative is the Bar hook of a Swift API request. It notes a foreign link, and marks the bucket into
-// which a copy brings tags. Only the PUT that the copy filter sends shows them, and the hook runs when
-// that PUT has been authorized.
-func (f *filter) admitNative(ctx context.Context, req *web.Request) *web.Response {
-	if !req.PassedGate() {
-		var sender access.Sender
-		if req.Verbatim {
-			sender = access.SyncPeer()
-		}
-		asOwner := *req // Veto follows for others
-		asOwner.Owner = true
-		if denial := f.gate.Check(ctx, &asOwner, sender, web.Allow); denial != nil {
-			return denial
-		}
-	}
+// prepareNativeWrite notes a foreign link, and marks the bucket into which a copy brings tags. The gate calls it,
+// because only the PUT that the copy filter sends shows the tags, and that PUT must have been authorized.
+func (f *filter) prepareNativeWrite(ctx context.Context, req *web.Request) *web.Response {
 	_, path, _ := req.Swift()
 	if !path.IsObject() {
 		return nil

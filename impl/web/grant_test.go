@@ -19,29 +19,70 @@ func allowed(denial *Response) bool {
 	return denial == nil
 }
 
-func TestHooksCanRefuseWhatTheGateAllows(t *testing.T) {
-	gate := func(decide Authorizer) Gate {
+func TestGateHasTheLastWord(t *testing.T) {
+	overruling := func(decide Authorizer) Gate {
 		return func(ctx context.Context, req *Request, _ any, _ Authorizer) *Response { return decide(ctx, req) }
 	}
-	review := func(decide Authorizer) func(context.Context, *Request, Authorizer) *Response {
-		return func(ctx context.Context, req *Request, _ Authorizer) *Response { return decide(ctx, req) }
-	}
-	consult := func(ctx context.Context, req *Request, inner Authorizer) *Response { return inner(ctx, req) }
 	for name, c := range map[string]struct {
-		grant Grant
-		want  bool
+		authFilter Authorizer
+		gate       Gate
+		want       bool
 	}{
-		"the gate overrules the auth filter": {Grant{Gate: gate(Allow)}, true},
-		"also through a review":              {Grant{Gate: gate(Allow), Review: consult}, true},
-		"a review refuses":                   {Grant{Gate: gate(Allow), Review: review(refuse)}, false},
-		"a review does not skip the gate":    {Grant{Gate: gate(refuse), Review: review(Allow)}, false},
-		"a veto refuses":                     {Grant{Gate: gate(Allow), Veto: refuse}, false},
-		"a bar refuses":                      {Grant{Gate: gate(Allow), Bar: refuse}, false},
+		"the auth filter allows alone":  {Allow, nil, true},
+		"the auth filter refuses alone": {refuse, nil, false},
+		"the gate agrees to allow":      {Allow, agree, true},
+		"the gate agrees to refuse":     {refuse, agree, false},
+		"the gate overrules a refusal":  {refuse, overruling(Allow), true},
+		"the gate refuses":              {Allow, overruling(refuse), false},
 	} {
 		req := NewRequest("GET", "/v1/a/c/o")
-		req.Grant = c.grant
-		req.Decide(refuse)
+		req.Gate = c.gate
+		req.Decide(c.authFilter)
 		assert.Equal(t, c.want, allowed(req.CheckAccess(t.Context())), name)
+
+		sub := req.Sub("GET", "/v1/a/c/other", "X")
+		assert.Equal(t, c.want, allowed(sub.CheckAccess(t.Context())), "sub-request: %s", name)
+		sub.Decide(c.authFilter)
+		assert.Equal(t, c.want, allowed(sub.CheckAccess(t.Context())), "decided again: %s", name)
+
+		own := req.PreAuthorized("GET", "/v1/a/c/other", "X")
+		assert.Nil(t, own.Gate, name)
+		assert.True(t, allowed(own.CheckAccess(t.Context())), "pre-authorized: %s", name)
+	}
+}
+
+// agree is a Gate that returns the decision of the auth filter.
+func agree(ctx context.Context, req *Request, _ any, authorize Authorizer) *Response {
+	return authorize(ctx, req)
+}
+
+func TestGateSeesOnlyTheOwnerThatTheAuthFilterFinds(t *testing.T) {
+	for name, c := range map[string]struct {
+		before                Grant
+		found                 bool
+		wantInGate, wantAfter bool
+	}{
+		"owner":                    {Grant{}, true, true, true},
+		"another user":             {Grant{}, false, false, false},
+		"owner of another account": {Grant{Owner: true}, false, false, false},
+		"TempURL":                  {Grant{AuthorizeOverride: true}, false, false, false},
+		"owner by override":        {Grant{Owner: true, AuthorizeOverride: true}, false, false, true},
+	} {
+		req := NewRequest("GET", "/v1/a/c/o")
+		req.Grant = c.before
+		req.Gate = func(ctx context.Context, req *Request, sender any, authorize Authorizer) *Response {
+			denial := authorize(ctx, req)
+			assert.Equal(t, "sender", sender, name)
+			assert.Equal(t, c.wantInGate, req.Owner, name)
+			assert.Equal(t, c.wantAfter, req.ActsAsOwner(), name)
+			return denial
+		}
+		req.DecideFor("sender", func(_ context.Context, req *Request) *Response {
+			req.Owner = req.Owner || c.found
+			return nil
+		})
+		assert.True(t, allowed(req.CheckAccess(t.Context())), name)
+		assert.Equal(t, c.wantAfter, req.Owner, name)
 	}
 }
 

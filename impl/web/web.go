@@ -242,8 +242,8 @@ func (r *Request) Sub(method, path, source string) *Request {
 // reads its own settings. Any auth filter later in the pipeline lets it through. To act for the client, use [Request.Permitted].
 func (r *Request) PreAuthorized(method, path, source string) *Request {
 	s := r.Sub(method, path, source)
-	s.Authorize, s.Veto, s.Bar, s.AuthorizeOverride = nil, nil, nil, true
-	s.Review, s.Gate, s.Owner = nil, nil, true
+	s.Authorize, s.Gate = nil, nil
+	s.AuthorizeOverride, s.Owner = true, true
 	return s
 }
 

@@ -23,6 +23,7 @@ import (
 	"net/url"
 	"strings"
 
+	"apus/impl/access"
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/config/realms"
@@ -124,10 +125,8 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 		out.SetQuery(url.Values{"symlink": {"get"}, "multipart-manifest": {"get"}})
 	}
 	out.AuthorizeOverride, out.Verbatim = true, true
-	if out.Bar != nil { // set by an earlier s3api; the auth filter will not run it
-		if denial := out.Bar(ctx, &out); denial != nil {
-			return denial
-		}
+	if denial := access.CheckSyncPeer(ctx, &out); denial != nil { // s3api may precede this filter
+		return denial
 	}
 	return f.next.Serve(ctx, &out)
 }

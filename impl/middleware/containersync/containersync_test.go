@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"apus/impl/access"
 	"apus/impl/config/realms"
 	"apus/impl/host"
 	"apus/impl/host/real"
@@ -101,13 +102,18 @@ func TestSignatures(t *testing.T) {
 }
 
 // Object lock also holds if s3api precedes this filter.
-func TestSignedRequestIsBarred(t *testing.T) {
+func TestGateCanRefuseSignedRequest(t *testing.T) {
 	filtertest.TrackBodies(t)
 	var seen []*web.Request
 	f, _, _ := build(t, "")
 	req := filtertest.Request("DELETE", "/v1/a/c/o",
 		"X-Container-Sync-Auth", "US nonce "+realms.Sign("DELETE", "/v1/a/c/o", "0", "nonce", "first", "userkey"))
-	req.Bar = func(filtertest.Context, *web.Request) *web.Response { return web.NewResponse(403) }
+	req.Gate = func(_ filtertest.Context, _ *web.Request, sender any, _ web.Authorizer) *web.Response {
+		if who, _ := sender.(*access.Identity); who == nil || who.Class != access.Peer {
+			t.Errorf("the sender is %v", sender)
+		}
+		return web.NewResponse(403)
+	}
 	if got := filtertest.Do(f(fakeProxy(&seen)), req); got.Status != 403 || len(seen) != 0 {
 		t.Errorf("status %d after %d requests", got.Status, len(seen))
 	}

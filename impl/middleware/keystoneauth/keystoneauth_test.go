@@ -132,16 +132,24 @@ func TestSubRequests(t *testing.T) {
 	require.False(t, sub.Owner)
 }
 
-func TestHooksOfEarlierFilters(t *testing.T) {
+func TestGateOfEarlierFilter(t *testing.T) {
 	h, a := newFilter(t, "")
 	a.acl = "*:*"
-	refuse := func(context.Context, *web.Request) *web.Response { return web.NewResponse(http.StatusTeapot) }
+	refuseAll := func(context.Context, *web.Request, any, web.Authorizer) *web.Response {
+		return web.NewResponse(http.StatusTeapot)
+	}
+	refuseNonOwner := func(ctx context.Context, req *web.Request, _ any, authorize web.Authorizer) *web.Response {
+		if denial := authorize(ctx, req); denial != nil || req.Owner {
+			return denial
+		}
+		return web.NewResponse(http.StatusTeapot)
+	}
 	for roles, want := range map[string]int{"member": http.StatusTeapot, "admin": 200} {
 		req := request("GET", "/v1/AUTH_p1/c", roles)
-		req.Veto = refuse
+		req.Gate = refuseNonOwner
 		require.Equal(t, want, filtertest.Do(h, req).Status, roles)
 		req = request("GET", "/v1/AUTH_p1/c", roles)
-		req.Bar = refuse
+		req.Gate = refuseAll
 		require.Equal(t, http.StatusTeapot, filtertest.Do(h, req).Status, roles)
 	}
 }
@@ -305,11 +313,13 @@ func TestRolesThatResembleOthers(t *testing.T) {
 	}
 }
 
-// s3api's Veto must not make a sub-request the owner of another account.
+// s3api's Gate must not make a sub-request the owner of another account.
 func TestOwnerIsNotInherited(t *testing.T) {
 	h, a := newFilter(t, "")
 	req := request("GET", "/v1/AUTH_p1/c", "admin")
-	req.Veto = func(context.Context, *web.Request) *web.Response { return nil }
+	req.Gate = func(ctx context.Context, req *web.Request, _ any, authorize web.Authorizer) *web.Response {
+		return authorize(ctx, req)
+	}
 	require.Equal(t, 200, filtertest.Do(h, req).Status)
 	require.True(t, req.Owner)
 	a.acl = "p1:u1"
