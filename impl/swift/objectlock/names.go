@@ -31,15 +31,28 @@ const (
 	Parts                // multipart uploads and their parts
 )
 
-// BucketOf returns the bucket that a container would belong to, based only on its name.
+// BucketOf returns the bucket that a container would belong to, and its role there, based only on its name.
 func BucketOf(container string) (bucket string, role Role) {
 	if bucket, ok := strings.CutPrefix(container, VersionsOf("")); ok {
 		return bucket, Versions
 	}
-	if bucket, rest, ok := strings.Cut(container, "+segments"); ok && bucket != "" && (rest == "" || rest[0] == '-' && isUUID(rest[1:])) {
+	if bucket, ok := bucketOfParts(container); ok {
 		return bucket, Parts
 	}
 	return container, Current
+}
+
+// bucketOfParts returns the bucket in the name of a parts container: "BUCKET+segments" or "BUCKET+segments-UUID".
+func bucketOfParts(container string) (bucket string, ok bool) {
+	bucket, suffix, found := strings.Cut(container, "+segments")
+	if !found || bucket == "" {
+		return "", false
+	}
+	if suffix == "" {
+		return bucket, true
+	}
+	id, hasDash := strings.CutPrefix(suffix, "-")
+	return bucket, hasDash && isUUID(id)
 }
 
 // VersionsOf returns the name of a bucket's versions container.

@@ -103,7 +103,10 @@ func TestNames(t *testing.T) {
 			t.Errorf("%q: %q, %d", name, bucket, role)
 		}
 	}
-	for _, name := range []string{"b+segments2", "b+segments-2019"} {
+	for _, name := range []string{
+		"b+segments2", "b+segments-2019", "b+segments-", "+segments", "b+segments+segments",
+		"b+segments0b9f6f0e-6d3c-4c59-9a53-0d1f4c7b2e11",
+	} {
 		if bucket, role := BucketOf(name); bucket != name || role != Current {
 			t.Errorf("%q: %q, %d", name, bucket, role)
 		}
