@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"apus/impl/client/info"
-	"apus/impl/middleware/healthcheck"
 	"apus/impl/web"
 )
 
@@ -35,7 +34,7 @@ func (f *filter) namesKey(ctx context.Context, req *web.Request) bool {
 	switch {
 	case err != nil || key == "":
 		return false
-	case inHost == "" && (req.ValidVersion(bucket) || healthcheck.IsMinIOProbe(req)): // whether or not a bucket is named minio
+	case inHost == "" && (req.ValidVersion(bucket) || req.IsMinIOProbe()): // whether or not a bucket is named minio
 		return false
 	case announces(req, "authorization"):
 		return true

@@ -43,24 +43,12 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	return func(next web.Handler) web.Handler { return &filter{next, env.Host.FS, disable, storage} }, nil
 }
 
-// livenessPath is the probe that only shows that the process responds. No restart would help a server that fails the others.
-const livenessPath = "/minio/health/live"
-
-// IsMinIOProbe reports whether a request is one of MinIO's health checks.
-func IsMinIOProbe(req *web.Request) bool {
-	switch req.Path {
-	case livenessPath, "/minio/health/ready", "/minio/health/cluster", "/minio/health/cluster/read":
-		return req.Method == http.MethodGet || req.Method == http.MethodHead
-	}
-	return false
-}
-
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
-	isProbe := req.Path == "/healthcheck" || IsMinIOProbe(req)
+	isProbe := req.Path == "/healthcheck" || req.IsMinIOProbe()
 	if !isProbe || req.ForS3() {
 		return f.next.Serve(ctx, req)
 	}
-	if req.Path == livenessPath {
+	if req.Path == web.MinIOLivenessPath {
 		return web.Text(http.StatusOK, "OK", "text/plain")
 	}
 	if f.disablePath != "" {
