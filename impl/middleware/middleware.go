@@ -36,6 +36,7 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"time"
 
 	"apus/impl/config"
 	"apus/impl/event"
@@ -182,3 +183,13 @@ type Encryption struct {
 // Encrypts reports whether new objects are encrypted at rest. Filters are built innermost first,
 // so a constructor can ask about the filters after its own.
 func (c *Capabilities) Encrypts() bool { return c.Admin()["encryption"] == Encryption{Enabled: true} }
+
+// KeymasterSection is the admin section of /info that holds [Keymaster].
+const KeymasterSection = "keymaster"
+
+// Keymaster tells s3api and "apus root-secret status" which root secret a proxy encrypts with, and since when.
+type Keymaster struct {
+	Active string    `json:"active_root_secret_id"`
+	IDs    []string  `json:"root_secret_ids"`
+	Since  time.Time `json:"since"`
+}

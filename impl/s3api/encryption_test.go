@@ -16,7 +16,6 @@ import (
 	"apus/impl/middleware"
 	"apus/impl/middleware/encryption"
 	"apus/impl/middleware/filtertest"
-	"apus/impl/middleware/keymaster"
 	"apus/impl/queue/registry"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -34,7 +33,7 @@ func (w *world) setEncryptionWith(enabled bool, active string) {
 	conf := fmt.Sprintf("[filter:s3api]\nmin_segment_size = 1\n[filter:encryption]\ndisable_encryption = %v\n", !enabled)
 	w.start(conf, ownerAuthFilter, namedFilter{"encryption", func(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		env.Host.Log = slog.New(slog.DiscardHandler)
-		env.Info.RegisterAdmin(keymaster.InfoSection, keymaster.Info{Active: active})
+		env.Info.RegisterAdmin(middleware.KeymasterSection, middleware.Keymaster{Active: active})
 		f, err := encryption.New(env, opts)
 		return func(next web.Handler) web.Handler {
 			inner := f(next)

@@ -15,7 +15,6 @@ import (
 	"apus/impl/iam"
 	"apus/impl/journal"
 	"apus/impl/middleware"
-	"apus/impl/middleware/keymaster"
 	storagepolicy "apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -74,7 +73,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		iam:      func() *iam.Service { return middleware.Provided[*iam.Service](env.Info) },
 		notifier: func() *journal.Service { return middleware.Provided[*journal.Service](env.Info) },
 		activeSecretID: func() string { // a keymaster may be built after this filter
-			keys, _ := env.Info.Admin()[keymaster.InfoSection].(keymaster.Info)
+			keys, _ := env.Info.Admin()[middleware.KeymasterSection].(middleware.Keymaster)
 			return keys.Active
 		},
 		policyName: func(index int) string {

@@ -62,7 +62,7 @@ func (k Kind) New(env *middleware.Env, opts *config.Section) (web.Filter, error)
 	if err != nil {
 		return nil, err
 	}
-	env.Info.RegisterAdmin(InfoSection, l.info(env))
+	env.Info.RegisterAdmin(middleware.KeymasterSection, l.info(env))
 	var secrets *atrest.Secrets
 	env.Lifecycle.OnStart(func(ctx context.Context) (err error) {
 		secrets, err = l.load(ctx)

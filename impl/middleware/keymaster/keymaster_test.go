@@ -154,7 +154,7 @@ func TestInfo(t *testing.T) {
 		_, err := keymaster.Configured().New(env, file.Section(name))
 		require.NoError(t, err)
 	}
-	require.Equal(t, keymaster.Info{Active: "b", IDs: []string{"", "b"}, Since: clock.Now()}, env.Info.Admin()[keymaster.InfoSection])
+	require.Equal(t, middleware.Keymaster{Active: "b", IDs: []string{"", "b"}, Since: clock.Now()}, env.Info.Admin()[middleware.KeymasterSection])
 	require.Empty(t, env.Info.Public())
 }
 

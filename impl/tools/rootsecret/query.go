@@ -18,7 +18,7 @@ import (
 	"apus/impl/client/nodetls"
 	"apus/impl/config"
 	"apus/impl/host"
-	"apus/impl/middleware/keymaster"
+	"apus/impl/middleware"
 	"apus/impl/proxy"
 	"apus/impl/storage/secretusage"
 )
@@ -73,7 +73,7 @@ func (c *client) get(ctx context.Context, target, hint string, result any) (http
 // proxyState is what a proxy reported. Since is by the local clock.
 type proxyState struct {
 	name string
-	keymaster.Info
+	middleware.Keymaster
 	err error
 }
 
@@ -97,7 +97,7 @@ func (c *client) proxies(ctx context.Context, urls []string, keyFile string) ([]
 	}
 	inParallel(len(bases), func(i int) {
 		states[i].name = "proxy " + bases[i]
-		states[i].Info, states[i].err = c.proxy(ctx, bases[i], key)
+		states[i].Keymaster, states[i].err = c.proxy(ctx, bases[i], key)
 	})
 	return states, nil
 }
@@ -118,22 +118,22 @@ func readAdminKey(fsys host.FS, name string) (string, error) {
 	return key, nil
 }
 
-func (c *client) proxy(ctx context.Context, base, key string) (keymaster.Info, error) {
+func (c *client) proxy(ctx context.Context, base, key string) (middleware.Keymaster, error) {
 	expires := c.host.Clock.Now().Add(signatureLifetime).Unix()
 	target := fmt.Sprintf("%s/info?swiftinfo_sig=%s&swiftinfo_expires=%d", base, proxy.InfoSignature(key, http.MethodGet, expires), expires)
 	var info struct {
 		Admin struct {
-			Keymaster *keymaster.Info `json:"keymaster"`
+			Keymaster *middleware.Keymaster `json:"keymaster"`
 		} `json:"admin"`
 	}
 	h, err := c.get(ctx, target, "check its admin_key, expose_info and clock", &info)
 	if err != nil {
-		return keymaster.Info{}, err
+		return middleware.Keymaster{}, err
 	}
 	now, err := http.ParseTime(h.Get("Date"))
 	i := info.Admin.Keymaster
 	if err != nil || i == nil {
-		return keymaster.Info{}, errors.New("does not report its root secrets; for a Python Swift proxy, use --switched-at instead")
+		return middleware.Keymaster{}, errors.New("does not report its root secrets; for a Python Swift proxy, use --switched-at instead")
 	}
 	i.Since = i.Since.Add(c.host.Clock.Now().Sub(now)) // Date is rounded down, so this is never too early
 	return *i, nil
