@@ -10,7 +10,6 @@ import (
 	"apus/impl/access"
 	"apus/impl/client/info"
 	"apus/impl/config"
-	"apus/impl/middleware/copy"
 	"apus/impl/s3/chunks"
 	"apus/impl/s3/notification"
 	"apus/impl/s3/payload"
@@ -19,6 +18,7 @@ import (
 	"apus/impl/swift"
 	"apus/impl/swift/effect"
 	"apus/impl/web"
+	"apus/impl/web/objectcopy"
 )
 
 // sourceObject is the open source of a copy.
@@ -186,7 +186,7 @@ func (cp *copier) writeCopy(r *web.Request, o *sourceObject, algorithm string) (
 	if !cp.call.copyKeepsACL() {
 		o.header.Del(access.PrivateHeader)
 	}
-	put := copy.Put(r, o.resp)
+	put := objectcopy.Put(r, o.resp)
 	put.Header.Del(listingOverride) // listings show the MD5 of the copy
 	data := payload.Unverified(put.Body, put.ContentLength)
 	if sum = o.inheritChecksum(put, algorithm, put.ContentLength); sum == "" {

@@ -9,11 +9,11 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
 	"apus/impl/journal"
-	"apus/impl/middleware/copy"
 	"apus/impl/s3/s3err"
 	"apus/impl/swift/objectlock"
 	"apus/impl/versioning"
 	"apus/impl/web"
+	"apus/impl/web/objectcopy"
 )
 
 // An object's grants are sysmeta, which changes only when the object is written. PutObjectAcl
@@ -105,7 +105,7 @@ func (h *aclHandler) copyOntoItself(change http.Header) error {
 	if etag := cmp.Or(src.Header.Get(etagSysmeta), src.Header.Get(oldEtagSysmeta)); etag != "" {
 		r.Header.Set(listingOverride, "; s3_etag="+etag)
 	}
-	err = c.doDiscard(copy.Put(r, src))
+	err = c.doDiscard(objectcopy.Put(r, src))
 	if src.Header.Get(largeObject) != "" && hasErrorCode(err, s3err.InvalidRequest) { // the slo filter could not read a part
 		return s3err.ServiceUnavailable.New()
 	}

@@ -14,8 +14,8 @@ func advisories() []Mutant {
 		}, {
 			Name: "s3-copy-rereads-source", Bug: "an S3 copy checks its conditions on one object and copies the one that has replaced it",
 			Scenario: "races", Property: "conformance", Options: map[string]string{"match": "race-copy-overwrite", "rounds": "20"},
-			Edits: []Edit{{"impl/s3api/copy.go", "	put := copy.Put(r, o.resp)\n",
-				"\tput := copy.Put(r, o.resp)\n\tput.Header.Del(\"Etag\")\n\tput.Body, put.ContentLength = http.NoBody, 0\n" +
+			Edits: []Edit{{"impl/s3api/copy.go", "	put := objectcopy.Put(r, o.resp)\n",
+				"\tput := objectcopy.Put(r, o.resp)\n\tput.Header.Del(\"Etag\")\n\tput.Body, put.ContentLength = http.NoBody, 0\n" +
 					"\tput.Header.Set(\"X-Copy-From\", swift.QuotePath(cp.call.source.bucket+\"/\"+cp.call.source.key))\n" +
 					"\tput.Header.Set(\"Content-Length\", \"0\")\n\tput.SetQuery(cp.call.source.versionQuery())\n"}},
 		},

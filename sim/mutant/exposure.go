@@ -25,7 +25,7 @@ func exposureBugs() []Mutant {
 			Name: "copied-link-reads-anything", Bug: "a copy of the link to a version is followed without authorization, whatever its target",
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "exposure-link-copied"},
 			Edits: []Edit{
-				{"impl/middleware/copy/metadata.go", `case sysmetaPrefix + "Allow-Reserved-Names", `, "case "},
+				{"impl/web/objectcopy/metadata.go", `case sysmetaPrefix + "Allow-Reserved-Names", `, "case "},
 				{"impl/middleware/symlink/get.go", " && mayLeadTo(req.Path, swift.Unquote(link.path(req)))", ""},
 			},
 		},

@@ -62,7 +62,7 @@ func filterResponseBugs() []Mutant {
 		}, {
 			Name: "copy-judged-as-manifest", Bug: "conditional requests for a copy of a large object are evaluated against the ETag of the manifest's segments",
 			Package: apiTests, Test: "TestAbortedRequests/copy", Property: "features",
-			Edits: []Edit{{"impl/middleware/copy/task.go", "		dropManifest(p.Header)\n", "		_ = dropManifest\n"}},
+			Edits: []Edit{{"impl/web/objectcopy/objectcopy.go", "		dropManifest(p.Header)\n", "		_ = dropManifest\n"}},
 		}, {
 			Name: "link-opens-doors", Bug: "a symlink reveals an object that the client is not authorized to read",
 			Package: apiTests, Test: "TestAbortedRequests/symlink", Property: "features",

@@ -1,21 +1,17 @@
 package copy
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"io"
 	"maps"
 	"net/http"
-	"net/url"
-	"strconv"
+	"strings"
 
 	"apus/impl/assert"
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/swift"
-	"apus/impl/swift/effect"
 	"apus/impl/web"
+	"apus/impl/web/objectcopy"
 )
 
 // task is a single copy operation.
@@ -37,7 +33,7 @@ func (f *filter) copy(ctx context.Context, t *task) *web.Response {
 		src.Abandon()
 		return web.NewResponse(http.StatusRequestEntityTooLarge)
 	}
-	put := t.put(src)
+	put := objectcopy.PutWithoutBody(t.client, t.from, t.to, src)
 	copyHeaders := t.responseHeaders(src, put.Header)
 	if config.Truth(t.client.Query().Get("heartbeat")) {
 		return t.heartbeat(ctx, src, put, copyHeaders)
@@ -52,10 +48,10 @@ func (f *filter) copy(ctx context.Context, t *task) *web.Response {
 // write sends the PUT and closes the source.
 func (f *filter) write(ctx context.Context, src *web.Response, put *web.Request) *web.Response {
 	assert.That(put.ContentLength == src.ContentLength && src.ContentLength >= 0, "a copy announces the length of its source, so a truncated one is not stored")
-	body := &sourceBody{body: src.Body, name: put.Path, left: src.ContentLength}
+	body := objectcopy.NewBody(src, put.Path)
 	put.Body = body
 	defer func() {
-		if body.left == 0 {
+		if body.Complete() {
 			src.Discard() // read to EOF so that the connection can be reused
 		} else {
 			src.Abandon()
@@ -69,7 +65,7 @@ func (t *task) open(ctx context.Context) *web.Response {
 	get := t.client.Sub(http.MethodGet, "", source)
 	get.Logged = t.client.Logged // log one line per copy
 	get.SetSwift(t.version, t.from)
-	get.Header = t.header()
+	get.Header = objectcopy.ClientHeader(t.client)
 	get.Header.Del(swift.BackendStoragePolicyIndex) // of the destination
 	get.Header.Del("Content-Type")
 	get.Header.Set("X-Newest", "true")
@@ -78,80 +74,11 @@ func (t *task) open(ctx context.Context) *web.Response {
 	}
 	assert.That(t.client.Authorize == nil || get.Authorize != nil, "the source of a copy is read with the client's rights")
 	get.RawQuery = t.client.RawQuery
-	if query := t.query(); query.Get("multipart-manifest") == "get" {
+	if query := t.client.Query().Clone(); query.Get("multipart-manifest") == "get" {
 		query.Set("format", "raw") // the format that a manifest PUT accepts
 		get.SetQuery(query)
 	}
 	return t.next.Serve(ctx, get)
-}
-
-// header returns the client's headers without the copy and body framing headers.
-func (t *task) header() http.Header {
-	h := t.client.Header.Clone()
-	for _, name := range [...]string{
-		"X-Copy-From", "X-Copy-From-Account", "Destination", "Destination-Account",
-		"Content-Length", "Transfer-Encoding", "Expect",
-	} {
-		h.Del(name)
-	}
-	return h
-}
-
-// query returns a modifiable copy of the client's query.
-func (t *task) query() url.Values {
-	q := url.Values{}
-	for name, values := range t.client.Query() {
-		q[name] = append([]string(nil), values...)
-	}
-	return q
-}
-
-// put returns the PUT request for src, without its body.
-func (t *task) put(src *web.Response) *web.Request {
-	p := *t.client
-	p.Method, p.Phases, p.ContentLength = http.MethodPut, nil, src.ContentLength
-	p.Unmetered = true
-	p.SetSwift(t.version, t.to)
-	p.Header = mergeHeaders(src.Header, t.header(), config.Truth(t.client.Header.Get("X-Fresh-Metadata")))
-	p.Header.Set("Content-Length", strconv.FormatInt(src.ContentLength, 10))
-	query := t.query()
-	if from := effect.TargetOf(t.from); from.Key != "" { // the caller of Put has authorized its source
-		from.Version = cmp.Or(from.Version, query.Get("version-id"))
-		p.CopyOf = web.CopySources(from, src.Header)
-	}
-	_, static := src.Header["X-Static-Large-Object"]
-	_, dynamic := src.Header["X-Object-Manifest"]
-	dynamic = dynamic && !static
-	asStored := query.Get("multipart-manifest") == "get"
-	if asStored && static {
-		query.Set("multipart-manifest", "put")
-	}
-	if asStored && dynamic {
-		query.Del("multipart-manifest")
-		p.Header["X-Object-Manifest"] = src.Header["X-Object-Manifest"]
-		p.InheritLink(src.Header)
-	}
-	query.Del("version-id")
-	p.SetQuery(query)
-	if src.Status == http.StatusOK && !static && (!dynamic || asStored) {
-		// Have the object server verify the data against the source's ETag.
-		p.Header.Set("Etag", web.BareETag(src.Header.Get("Etag")))
-	} else {
-		dropOverrides(p.Header, t.client.Header)
-	}
-	if !static || !asStored || t.from != t.to { // the id gives readers of the key access to the upload's parts
-		p.Header.Del(sysmetaPrefix + "S3api-Upload-Id")
-	}
-	if static && p.Header.Get(overridePrefix+"Etag") == "" {
-		dropMultipartETag(p.Header)
-	}
-	if static && !asStored {
-		dropManifest(p.Header)
-	}
-	if dynamic && !asStored { // the checksum describes the manifest's own body
-		p.Header.Del(sysmetaPrefix + "S3api-Checksum")
-	}
-	return &p
 }
 
 // responseHeaders returns the response headers that describe a copy: its source and the
@@ -174,27 +101,8 @@ func (t *task) responseHeaders(src *web.Response, written http.Header) http.Head
 	return h
 }
 
-// sourceBody adapts the source's body for the PUT. If the source is truncated, the error must
-// look like neither a complete copy nor a client disconnect.
-type sourceBody struct {
-	body io.Reader
-	name string // path of the destination
-	left int64
-}
-
-var errShort = errors.New("copy source is shorter than its Content-Length")
-
-func (b *sourceBody) Read(p []byte) (int, error) {
-	if b.left == 0 {
-		return 0, io.EOF
-	}
-	n, err := b.body.Read(p[:min(int64(len(p)), b.left)])
-	b.left -= int64(n)
-	switch {
-	case err == nil, err == io.EOF && b.left == 0:
-		return n, nil
-	case err == io.EOF:
-		err = errShort
-	}
-	return n, swift.E("copy.Read", b.name, swift.Unavailable, err)
+// isMeta reports whether a header is user metadata or sysmeta.
+func isMeta(name string) bool {
+	return strings.HasPrefix(name, "X-Object-Meta-") || strings.HasPrefix(name, "X-Object-Sysmeta-") ||
+		strings.HasPrefix(name, "X-Object-Transient-Sysmeta-")
 }

@@ -6,6 +6,8 @@ import (
 	"apus/impl/middleware/filtertest"
 )
 
+const overridePrefix = "X-Object-Sysmeta-Container-Update-Override-"
+
 func TestUploadIDStaysWithItsManifest(t *testing.T) {
 	const name = "X-Object-Sysmeta-S3api-Upload-Id"
 	for target, want := range map[string]string{

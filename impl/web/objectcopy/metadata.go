@@ -1,4 +1,4 @@
-package copy
+package objectcopy
 
 import (
 	"maps"
@@ -57,12 +57,6 @@ func isCopyable(name string) bool {
 		return false
 	}
 	return !strings.HasPrefix(name, swift.BackendPrefix) && !strings.HasPrefix(name, "Access-Control-")
-}
-
-// isMeta reports whether a header is user metadata or sysmeta.
-func isMeta(name string) bool {
-	return strings.HasPrefix(name, "X-Object-Meta-") || strings.HasPrefix(name, sysmetaPrefix) ||
-		strings.HasPrefix(name, "X-Object-Transient-Sysmeta-")
 }
 
 // dropOverrides removes the source's container update overrides, for a copy whose content
