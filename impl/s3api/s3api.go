@@ -13,7 +13,6 @@ import (
 	"apus/impl/event"
 	"apus/impl/host"
 	"apus/impl/middleware"
-	"apus/impl/middleware/keymaster"
 	storagepolicy "apus/impl/policy"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -68,7 +67,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 		settings: s, clock: env.Host.Clock, events: env.Events, limits: &env.Swift.Limits, policies: policies, encrypts: env.Info.Encrypts(),
 		capabilities: sync.OnceValue(env.Info.Public), parsed: &parsedSettings{}, largeDeletes: make(admission, documentSlots), refusals: &pacer{},
 		activeSecretID: func() string { // a keymaster may be built after this filter
-			keys, _ := env.Info.Admin()[keymaster.InfoSection].(keymaster.Info)
+			keys, _ := env.Info.Admin()[middleware.KeymasterSection].(middleware.Keymaster)
 			return keys.Active
 		},
 		policyName: func(index int) string {
