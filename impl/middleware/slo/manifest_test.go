@@ -3,7 +3,7 @@ package slo
 import "testing"
 
 func TestEncodeManifest(t *testing.T) {
-	// The expected values are the output of Python's json.dumps.
+	// The expected values are the output of Python's json.dumps, except that DEL is not escaped.
 	for _, tt := range []struct {
 		name string
 		v    any
@@ -15,6 +15,8 @@ func TestEncodeManifest(t *testing.T) {
 		{"nothing", []any{}, `[]`},
 		{"commas and colons in names", []string{`a,b:c`, `"`, `\`, `,:`}, `["a,b:c", "\"", "\\", ",:"]`},
 		{"beyond ASCII", []string{"ü€<&>\u2028", "💩", "\x7f\x01\n"}, `["\u00fc\u20ac<&>\u2028", "\ud83d\udca9", "` + "\x7f" + `\u0001\n"]`},
+		{"every kind of character", "\"\\/<&>,:\b\f\n\r\t\x00\x1f\x7fé\u2028😀\xff",
+			`"\"\\/<&>,:\b\f\n\r\t\u0000\u001f` + "\x7f" + `\u00e9\u2028\ud83d\ude00\ufffd"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := string(encodeManifest(tt.v)); got != tt.want {

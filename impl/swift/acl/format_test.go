@@ -11,6 +11,7 @@ func TestFormatAccount(t *testing.T) {
 		{"HTML characters", `{"admin":["<a&b>"]}`, `{"admin":["<a&b>"]}`},
 		{"not ASCII", "{\"admin\":[\"\u00fc\x7f\u20ac\U0001f600\"]}", `{"admin":["\u00fc\u007f\u20ac\ud83d\ude00"]}`},
 		{"escaped already", `{"admin":["\u00FC\/"]}`, `{"admin":["\u00fc/"]}`},
+		{"control characters", `{"a":"\"\\\u0008\u000c\n\r\t\u0000\u001f\u2028"}`, `{"a":"\"\\\b\f\n\r\t\u0000\u001f\u2028"}`},
 		{"numbers", `{"later":[1.0,12345678901234567890]}`, `{"later":[1.0,12345678901234567890]}`},
 		{"list", `["a"]`, ""},
 		{"null", `null`, ""},
