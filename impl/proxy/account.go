@@ -12,7 +12,6 @@ import (
 	"apus/impl/db/merge"
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
-	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
 
@@ -146,7 +145,7 @@ func (c *call) exposeAccountACL(h http.Header) {
 	if !c.req.Owner {
 		return
 	}
-	v := acl.FormatAccount(h.Get(accountACLCore))
+	v := formatAccountACL(h.Get(accountACLCore))
 	delete(h, accountACLCore)
 	if v != "" {
 		h.Set(accountACL, v)

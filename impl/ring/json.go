@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"apus/impl/ring/pyjson"
+	"apus/impl/lib/pyjson"
 )
 
 // The JSON text of a ring file is written as Python's json module writes it:

@@ -20,8 +20,8 @@ import (
 	"slices"
 
 	"apus/impl/host"
+	"apus/impl/lib/pyjson"
 	"apus/impl/ring/builder"
-	"apus/impl/ring/pyjson"
 	"apus/impl/swift"
 )
 

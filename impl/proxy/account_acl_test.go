@@ -1,8 +1,8 @@
-package acl
+package proxy
 
 import "testing"
 
-func TestFormatAccount(t *testing.T) {
+func TestFormatAccountACL(t *testing.T) {
 	for _, x := range []struct{ name, stored, want string }{
 		{"none", "", ""},
 		{"no keys", "{}", ""},
@@ -19,7 +19,7 @@ func TestFormatAccount(t *testing.T) {
 		{"trailing data", `{"admin":["a"]} b`, ""},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			if got := FormatAccount(x.stored); got != x.want {
+			if got := formatAccountACL(x.stored); got != x.want {
 				t.Errorf("%s becomes %s, want %s", x.stored, got, x.want)
 			}
 		})

@@ -1,4 +1,4 @@
-package acl
+package proxy
 
 import (
 	"bytes"
@@ -8,10 +8,10 @@ import (
 	"unicode/utf16"
 )
 
-// FormatAccount formats a stored account ACL for clients: without whitespace, with sorted
+// formatAccountACL formats a stored account ACL for clients: without whitespace, with sorted
 // keys, and in ASCII, which every client can read in a header. It returns "" if the ACL has no
 // keys or is not a JSON object.
-func FormatAccount(list string) string {
+func formatAccountACL(list string) string {
 	d := json.NewDecoder(strings.NewReader(list))
 	d.UseNumber() // preserve the text of numbers
 	var keys map[string]any
