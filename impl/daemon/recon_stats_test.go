@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/host"
+	"apus/impl/lib/pyjson"
 	"apus/impl/middleware/filtertest"
 	objectupdater "apus/impl/object/updater"
 	"apus/impl/swift"
@@ -48,7 +49,7 @@ func TestUpdatersReport(t *testing.T) {
 	r.objectSweep(objectupdater.Stats{Failing: 3, Oldest: []objectupdater.Waiting{{Account: "a", Container: "c", Timestamp: swift.TimestampOf(time.Unix(1_799_999_990, 0))}}})
 	got, err := r.cache.Read(recon.ObjectFile)
 	require.NoError(t, err)
-	text, err = recon.Encode(got["object_updater_stats"])
+	text, err = pyjson.MarshalSorted(got["object_updater_stats"])
 	require.NoError(t, err)
 	require.Contains(t, string(text), `"oldest_entries": [{"account": "a", "container": "c", "timestamp": 1799999990.0}]`)
 	require.Contains(t, string(text), `"failures_oldest_timestamp_age": 10.0`)

@@ -1,11 +1,10 @@
 package proxy
 
 import (
-	"bytes"
 	"encoding/json"
-	"fmt"
 	"strings"
-	"unicode/utf16"
+
+	"apus/impl/lib/pyjson"
 )
 
 // formatAccountACL formats a stored account ACL for clients: without whitespace, with sorted
@@ -18,29 +17,9 @@ func formatAccountACL(list string) string {
 	if !json.Valid([]byte(list)) || d.Decode(&keys) != nil || len(keys) == 0 {
 		return ""
 	}
-	var text bytes.Buffer
-	e := json.NewEncoder(&text)
-	e.SetEscapeHTML(false)
-	if e.Encode(keys) != nil {
+	text, err := pyjson.Format{}.Marshal(keys)
+	if err != nil {
 		return ""
 	}
-	return ascii(strings.TrimSuffix(text.String(), "\n"))
-}
-
-// ascii escapes DEL and non-ASCII characters in a JSON text, where they can occur only within
-// strings.
-func ascii(text string) string {
-	var out strings.Builder
-	for _, r := range text {
-		switch {
-		case r < 0x7f:
-			out.WriteRune(r)
-		case utf16.RuneLen(r) == 2:
-			high, low := utf16.EncodeRune(r)
-			fmt.Fprintf(&out, `\u%04x\u%04x`, high, low)
-		default:
-			fmt.Fprintf(&out, `\u%04x`, r)
-		}
-	}
-	return out.String()
+	return string(text)
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"apus/impl/assert"
+	"apus/impl/lib/pyjson"
 	"apus/impl/swift"
 )
 
@@ -270,13 +271,13 @@ func (u *union) add(r *Record) {
 		b = append(b, ", "...)
 	}
 	if subdir {
-		u.JSON = append(swift.AppendJSON(append(b, `{"subdir": `...), []byte(u.subdir)), '}')
+		u.JSON = append(pyjson.AppendListingString(append(b, `{"subdir": `...), []byte(u.subdir)), '}')
 		return
 	}
 	b = strconv.AppendInt(append(b, `{"bytes": `...), r.Bytes, 10)
-	b = swift.AppendJSON(append(b, `, "hash": `...), r.Hash)
-	b = swift.AppendJSON(append(b, `, "name": `...), r.Name)
-	b = swift.AppendJSON(append(b, `, "content_type": `...), r.ContentType)
+	b = pyjson.AppendListingString(append(b, `, "hash": `...), r.Hash)
+	b = pyjson.AppendListingString(append(b, `, "name": `...), r.Name)
+	b = pyjson.AppendListingString(append(b, `, "content_type": `...), r.ContentType)
 	u.JSON = append(r.Meta.AppendISO(append(b, `, "last_modified": "`...)), `"}`...)
 	u.Bytes += r.Bytes
 }

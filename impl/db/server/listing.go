@@ -11,6 +11,7 @@ import (
 
 	"apus/impl/config"
 	"apus/impl/db/broker"
+	"apus/impl/lib/pyjson"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -179,7 +180,7 @@ func (l *Listing) Entry(name []byte, fields []Field) {
 			if f.Number != nil {
 				l.b = strconv.AppendInt(l.b, *f.Number, 10)
 			} else {
-				l.b = swift.AppendJSON(l.b, f.Text)
+				l.b = pyjson.AppendListingString(l.b, f.Text)
 			}
 		}
 		l.b = append(l.b, '}')
@@ -206,7 +207,7 @@ func (l *Listing) Subdir(name []byte) {
 	switch {
 	case l.isJSON():
 		l.comma()
-		l.b = append(swift.AppendJSON(append(l.b, `{"subdir": `...), name), '}')
+		l.b = append(pyjson.AppendListingString(append(l.b, `{"subdir": `...), name), '}')
 	case l.isXML():
 		l.openXML()
 		l.b = append(appendAttribute(append(l.b, `<subdir name="`...), string(name)), '"')

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unicode/utf16"
 
+	"apus/impl/lib/pyjson"
 	"apus/impl/swift"
 )
 
@@ -31,36 +31,17 @@ func (m Meta) String() string {
 		b = appendBase64(append(b, `, "iv": `...), m.IV[:])
 	}
 	if id := m.KeyID; id != (KeyID{}) {
-		b = appendString(append(b, `, "key_id": {"path": `...), id.Path)
+		b = pyjson.AppendString(append(b, `, "key_id": {"path": `...), id.Path)
 		if id.SecretID != "" {
-			b = appendString(append(b, `, "secret_id": `...), id.SecretID)
+			b = pyjson.AppendString(append(b, `, "secret_id": `...), id.SecretID)
 		}
-		b = append(appendString(append(b, `, "v": `...), string(id.Version)), '}')
+		b = append(pyjson.AppendString(append(b, `, "v": `...), string(id.Version)), '}')
 	}
 	return strings.ReplaceAll(swift.Quote(string(append(b, '}')), " "), " ", "+")
 }
 
 func appendBase64(b, raw []byte) []byte {
 	return append(base64.StdEncoding.AppendEncode(append(b, '"'), raw), '"')
-}
-
-// appendString appends s as Python's json.dumps writes it.
-func appendString(b []byte, s string) []byte {
-	const special, escapes = "\"\\\b\f\n\r\t", `"\bfnrt`
-	b = append(b, '"')
-	for _, r := range s {
-		switch i := strings.IndexRune(special, r); {
-		case i >= 0:
-			b = append(b, '\\', escapes[i])
-		case ' ' <= r && r <= '~':
-			b = append(b, byte(r))
-		default:
-			for _, unit := range utf16.AppendRune(nil, r) {
-				b = fmt.Appendf(b, `\u%04x`, unit)
-			}
-		}
-	}
-	return append(b, '"')
 }
 
 // ParseMeta parses the stored form. Errors do not quote it.

@@ -4,10 +4,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"math/big"
-	"strconv"
 	"unicode/utf8"
 
+	"apus/impl/lib/pyjson"
 	"apus/impl/swift"
 )
 
@@ -178,14 +177,7 @@ func floatRepr(v float64) string {
 	case math.IsInf(v, -1):
 		return "-inf"
 	}
-	if a := math.Abs(v); v != 0 && (a < 1e-4 || a >= 1e16) {
-		return strconv.FormatFloat(v, 'e', -1, 64)
-	}
-	s := strconv.FormatFloat(v, 'f', -1, 64)
-	if _, ok := new(big.Int).SetString(s, 10); ok {
-		s += ".0"
-	}
-	return s
+	return pyjson.FormatFloat(v)
 }
 
 // shared reports whether CPython keeps one object for all strings like s.

@@ -4,7 +4,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"apus/impl/swift"
+	"apus/impl/lib/pyjson"
 )
 
 // line is one entry of a listing. Numbers are kept as text. Its slices are valid until the
@@ -151,7 +151,7 @@ func (s *scanner) string() ([]byte, bool) {
 		return nil, false
 	}
 	from := s.at
-	s.at += swift.PlainJSON(s.text[from:])
+	s.at += pyjson.PlainPrefix(s.text[from:])
 	end := s.at
 	if s.skip('"') {
 		return s.text[from:end], true
@@ -163,7 +163,7 @@ func (s *scanner) string() ([]byte, bool) {
 			return nil, false
 		}
 		from = s.at
-		s.at += swift.PlainJSON(s.text[from:])
+		s.at += pyjson.PlainPrefix(s.text[from:])
 		s.plain = append(s.plain, s.text[from:s.at]...)
 	}
 	return s.plain[start:], true

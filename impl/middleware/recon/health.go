@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/lib/pyjson"
 	"apus/impl/storage/health"
-	"apus/impl/telemetry/recon"
 )
 
 // healthReport returns the report of the replica health that this node's daemons recorded: per
@@ -48,7 +48,7 @@ func (f *filter) healthReport(ring, query string) report {
 			if err != nil {
 				return nil, err
 			}
-			text, err := json.Marshal(status) // several times as fast as recon.Encode, and Swift has no such report
+			text, err := json.Marshal(status) // several times as fast as pyjson.MarshalSorted, and Swift has no such report
 			return encoded(text), err
 		})
 	}
@@ -68,7 +68,7 @@ func (f *filter) shared(ring string, scan func() (any, error)) report {
 			if _, done := v.(encoded); done || err != nil {
 				return v, err
 			}
-			text, err := recon.Encode(v)
+			text, err := pyjson.MarshalSorted(v)
 			return encoded(text), err
 		})
 		return text, err

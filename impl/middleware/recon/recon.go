@@ -18,6 +18,7 @@ import (
 
 	"apus/impl/config"
 	"apus/impl/host"
+	"apus/impl/lib/pyjson"
 	"apus/impl/middleware"
 	"apus/impl/policy"
 	"apus/impl/storage/devices"
@@ -87,7 +88,7 @@ func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if err == nil {
 		text, isEncoded := value.(encoded)
 		if !isEncoded {
-			text, err = recon.Encode(value)
+			text, err = pyjson.MarshalSorted(value)
 		}
 		if err == nil {
 			return web.Text(http.StatusOK, string(text), "application/json")

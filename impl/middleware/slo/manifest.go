@@ -11,11 +11,10 @@ import (
 	"math"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 
 	"apus/impl/config"
+	"apus/impl/lib/pyjson"
 	"apus/impl/swift"
-	"apus/impl/web/heartbeat"
 )
 
 func md5Hex(b []byte) string {
@@ -194,24 +193,11 @@ func rawManifest(stored []byte) ([]byte, error) {
 // encodeManifest encodes JSON as OpenStack Swift does, in ASCII with a space after commas and
 // colons, so that equal manifests have equal ETags and lengths.
 func encodeManifest(v any) []byte {
-	var out []byte
-	quoted, escaped := false, false
-	for _, c := range string(heartbeat.EncodeJSON(v)) {
-		switch {
-		case c >= 0x10000:
-			high, low := utf16.EncodeRune(c)
-			out = fmt.Appendf(out, `\u%04x\u%04x`, high, low)
-		case c >= 0x80:
-			out = fmt.Appendf(out, `\u%04x`, c)
-		case !quoted && (c == ',' || c == ':'):
-			out = append(out, byte(c), ' ')
-		default:
-			out = append(out, byte(c))
-		}
-		quoted = quoted != (c == '"' && !escaped)
-		escaped = c == '\\' && !escaped
+	text, err := pyjson.Format{Spaces: true, KeepDEL: true}.Marshal(v)
+	if err != nil {
+		panic(err) // a manifest holds only strings, integers and decoded JSON
 	}
-	return out
+	return text
 }
 
 // decodeBase64 decodes strict base64, except that it tolerates excess padding.

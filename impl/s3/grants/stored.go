@@ -3,10 +3,8 @@ package grants
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
-	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
+
+	"apus/impl/lib/pyjson"
 )
 
 // storedList is the JSON form of a List. Python Swift ignores the ID fields.
@@ -56,14 +54,6 @@ func (l *List) Encode() string {
 	for _, g := range l.Grants {
 		stored.Grant = append(stored.Grant, storedGrant{g.Permission, l.Name(g.Grantee), idOf(g.Grantee)})
 	}
-	text, _ := json.Marshal(stored) // cannot fail for strings
-	var out strings.Builder
-	for _, unit := range utf16.Encode([]rune(string(text))) {
-		if unit < utf8.RuneSelf {
-			out.WriteByte(byte(unit))
-		} else {
-			fmt.Fprintf(&out, `\u%04x`, unit)
-		}
-	}
-	return out.String()
+	text, _ := pyjson.Format{KeepDEL: true, EscapeHTML: true}.Marshal(stored) // cannot fail for strings
+	return string(text)
 }

@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/lib/pyjson"
 	"apus/impl/swift"
 )
 
@@ -66,7 +67,7 @@ func New(fs host.FS, dir string) *Cache { return &Cache{fs, dir} }
 func (c *Cache) Update(ctx context.Context, file string, values map[string]any) error {
 	const op = "recon.Update"
 	name := path.Join(c.dir, file)
-	update, err := normalize(values)
+	update, err := pyjson.Normalize(values)
 	if err != nil {
 		return swift.E(op, name, swift.Invalid, err)
 	}
@@ -83,7 +84,7 @@ func (c *Cache) Update(ctx context.Context, file string, values map[string]any) 
 		return err
 	}
 	Merge(entry, update.(map[string]any))
-	text, err := Encode(entry)
+	text, err := pyjson.MarshalSorted(entry)
 	if err == nil {
 		err = c.replace(name, append(text, '\n'))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/host/real"
+	"apus/impl/lib/pyjson"
 	"apus/impl/telemetry/recon"
 	"apus/sim/disk"
 )
@@ -167,28 +168,7 @@ func TestConcurrent(t *testing.T) {
 	})
 }
 
-func TestEncode(t *testing.T) {
-	for _, tt := range []struct {
-		in   any
-		want string
-	}{
-		{1.0, "1.0"}, {0.0, "0.0"}, {1e16, "1e+16"}, {123456789012345.0, "123456789012345.0"}, {0.0001, "0.0001"},
-		{0.00001, "1e-05"}, {1700000000.25, "1700000000.25"}, {-2.5, "-2.5"}, {uint64(1 << 63), "9223372036854775808"},
-		{"a\"\\\n\t\x7f\x01é€😀\xff/", `"a\"\\\n\t\u007f\u0001\u00e9\u20ac\ud83d\ude00\udcff/"`},
-		{"\"\\/<&>,:\b\f\n\r\t\x00\x1f\x7fé\u2028😀\xff", `"\"\\/<&>,:\b\f\n\r\t\u0000\u001f\u007f\u00e9\u2028\ud83d\ude00\udcff"`},
-		{[]any{1, nil, true, "x"}, `[1, null, true, "x"]`},
-		{map[string]any{"b": map[string]any{}, "a": []any{}}, `{"a": [], "b": {}}`},
-		{struct {
-			N int `json:"n"`
-		}{3}, `{"n": 3}`},
-	} {
-		got, err := recon.Encode(tt.in)
-		require.NoError(t, err)
-		require.Equal(t, tt.want, string(got))
-	}
-}
-
-// Any input that decodes survives a round trip through Encode.
+// Any input that decodes survives a round trip through the encoder.
 func FuzzDecode(f *testing.F) {
 	for _, s := range []string{`{"a": 1.0, "b": {"x": []}}`, `{"a": "\ud83d\ude00"}`, `null`, `[]`, `{"a": 1} x`, `{"": {}}`} {
 		f.Add([]byte(s))
@@ -198,7 +178,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			return
 		}
-		text, err := recon.Encode(v)
+		text, err := pyjson.MarshalSorted(v)
 		require.NoError(t, err)
 		again, err := recon.Decode(text)
 		require.NoError(t, err, "%s", text)

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"apus/impl/host"
+	"apus/impl/lib/pyjson"
 	"apus/impl/ring"
 	"apus/impl/swift"
-	"apus/impl/telemetry/recon"
 	"apus/impl/tools"
 )
 
@@ -115,7 +115,7 @@ func (r *report) run(ctx context.Context, c commonOptions) error {
 	if !r.json {
 		return nil
 	}
-	text, err := recon.Encode(results)
+	text, err := pyjson.MarshalSorted(results)
 	r.printf("%s\n", text)
 	return err
 }

@@ -1,16 +1,15 @@
 package manageshardranges
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"unicode/utf16"
 
 	"apus/impl/config"
 	"apus/impl/db/broker"
+	"apus/impl/lib/pyjson"
 	"apus/impl/swift"
 	"apus/impl/tools"
 )
@@ -32,22 +31,11 @@ func (t *tool) printRanges(level int, ranges ...broker.ShardRange) {
 
 // printJSON prints prefix and v, indented and in ASCII like Python's json module.
 func (t *tool) printJSON(prefix string, v any) error {
-	var text bytes.Buffer
-	enc := json.NewEncoder(&text)
-	enc.SetEscapeHTML(false)
-	enc.SetIndent("", "  ")
-	if err := enc.Encode(v); err != nil {
+	text, err := pyjson.Format{Indent: "  "}.Marshal(v)
+	if err != nil {
 		return err
 	}
-	out := []byte(prefix)
-	for _, unit := range utf16.Encode(bytes.Runes(text.Bytes())) {
-		if unit < 0x7f {
-			out = append(out, byte(unit))
-		} else {
-			out = fmt.Appendf(out, `\u%04x`, unit)
-		}
-	}
-	_, err := t.std.Out.Write(out)
+	_, err = fmt.Fprintf(t.std.Out, "%s%s\n", prefix, text)
 	return err
 }
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"apus/impl/telemetry/recon"
+	"apus/impl/lib/pyjson"
 )
 
 // device is a disk as reported by a node. If the node could not check it, Mounted is an error
@@ -94,8 +94,8 @@ func (r *run) printTotals(fills []diskUsage, used, avail int64) {
 	r.printf("Disk usage: space free: %s of %s\n", size(avail), size(used+avail))
 	byFill := func(a, b diskUsage) int { return cmp.Compare(a.percent, b.percent) }
 	r.printf("Disk usage: lowest: %s%%, highest: %s%%, avg: %s%%\n",
-		pythonFloat(rounded(slices.MinFunc(fills, byFill).percent)), pythonFloat(rounded(slices.MaxFunc(fills, byFill).percent)),
-		pythonFloat(100*float64(used)/float64(used+avail)))
+		pyjson.FormatFloat(rounded(slices.MinFunc(fills, byFill).percent)), pyjson.FormatFloat(rounded(slices.MaxFunc(fills, byFill).percent)),
+		pyjson.FormatFloat(100*float64(used)/float64(used+avail)))
 }
 
 // printRanked prints the first count disks in the order defined by before, omitting those that
@@ -124,15 +124,6 @@ func (r *run) printRanked(title string, count int, fills []diskUsage, before fun
 func rounded(percent float64) float64 {
 	v, _ := strconv.ParseFloat(strconv.FormatFloat(percent, 'f', 2, 64), 64) // the input is always valid
 	return v
-}
-
-// pythonFloat formats a number as Python does.
-func pythonFloat(v float64) string {
-	text, err := recon.Encode(v)
-	if err != nil {
-		return fmt.Sprint(v) // NaN or infinity
-	}
-	return string(text)
 }
 
 func humanSize(n int64) string {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"apus/impl/lib/pyjson"
 	"apus/impl/ring"
 	"apus/impl/ring/builder"
 )
@@ -107,7 +108,7 @@ func (s *session) add() int {
 		}
 		d.ID = id
 		s.devices().update(&d)
-		s.linef("Device %s with %s weight got id %d", deviceText(&d), floatText(d.Weight), id)
+		s.linef("Device %s with %s weight got id %d", deviceText(&d), pyjson.FormatFloat(d.Weight), id)
 	}
 	return s.save()
 }
@@ -257,7 +258,7 @@ func (s *session) setWeight() int {
 			if err := s.b.SetWeight(d.ID, w); err != nil {
 				return err
 			}
-			s.linef("%s weight set to %s", deviceText(&d.Device), floatText(w))
+			s.linef("%s weight set to %s", deviceText(&d.Device), pyjson.FormatFloat(w))
 		}
 		return nil
 	})

@@ -3,7 +3,6 @@ package ringbuilder
 import (
 	"errors"
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 
@@ -11,18 +10,6 @@ import (
 	"apus/impl/swift"
 	"apus/impl/tools"
 )
-
-// floatText formats a float as Python prints it: 100 is "100.0".
-func floatText(f float64) string {
-	if f != 0 && (math.Abs(f) < 1e-4 || math.Abs(f) >= 1e16) {
-		return strconv.FormatFloat(f, 'e', -1, 64)
-	}
-	s := strconv.FormatFloat(f, 'f', -1, 64)
-	if !strings.ContainsAny(s, ".N") {
-		s += ".0"
-	}
-	return s
-}
 
 // formatTimedelta formats a number of seconds like Python's timedelta.
 func formatTimedelta(seconds int64) string {
