@@ -9,6 +9,7 @@ import (
 
 	"apus/impl/assert"
 	"apus/impl/host"
+	"apus/impl/lib/lru"
 )
 
 const (
@@ -40,7 +41,7 @@ type cache[K comparable, V any] struct {
 	queued atomic.Int32
 
 	mu              sync.Mutex
-	present, absent generations[K, V]
+	present, absent table[K, V]
 	loads           map[K]*load[V]
 }
 
@@ -65,7 +66,7 @@ type loader[V any] func(context.Context) (value *V, bytes int, err error)
 func newCache[K comparable, V any](grace time.Duration, bytes int) *cache[K, V] {
 	return &cache[K, V]{
 		grace: grace, clock: host.StartStopwatch(), misses: make(chan struct{}, maxMisses), loads: map[K]*load[V]{},
-		present: generations[K, V]{limit: bytes / 2}, absent: generations[K, V]{limit: absentBytes / 2},
+		present: table[K, V]{limit: bytes}, absent: table[K, V]{limit: absentBytes},
 	}
 }
 
@@ -92,8 +93,8 @@ func (c *cache[K, V]) assertFresh(e entry[V], now moment) {
 }
 
 func (c *cache[K, V]) assertStoredOnceLocked(key K) {
-	_, present := c.present.get(key)
-	_, absent := c.absent.get(key)
+	_, present := c.present.Get(key)
+	_, absent := c.absent.Get(key)
 	assert.That(!present || !absent, "a record is not cached as both present and absent")
 }
 
@@ -101,9 +102,9 @@ func (c *cache[K, V]) assertStoredOnceLocked(key K) {
 func (c *cache[K, V]) get(ctx context.Context, key K, since moment, read loader[V]) (*V, moment, error) {
 	for {
 		c.mu.Lock()
-		old, cached := c.present.get(key)
+		old, cached := c.present.Get(key)
 		if !cached {
-			old, cached = c.absent.get(key)
+			old, cached = c.absent.Get(key)
 		}
 		l, now := c.loads[key], c.clock.Elapsed()
 		cached = cached && old.read >= since
@@ -170,19 +171,19 @@ func (c *cache[K, V]) finish(key K, l *load[V]) {
 	}
 	delete(c.loads, key)
 	defer c.assertStoredOnceLocked(key)
-	switch old, cached := c.present.get(key); {
+	switch old, cached := c.present.Get(key); {
 	case l.err == nil && l.value != nil:
 		assert.That(!cached || old.read <= l.read, "a cached record is never replaced by an earlier read")
-		c.absent.remove(key)
-		c.present.put(key, l.entry)
+		c.absent.Delete(key)
+		c.present.store(key, l.entry)
 	case l.err == nil:
-		c.present.remove(key)
-		c.absent.put(key, l.entry)
+		c.present.Delete(key)
+		c.absent.store(key, l.entry)
 	case cached:
 		old.failed = c.clock.Elapsed()
-		c.present.put(key, old)
+		c.present.store(key, old)
 	case l.err != errBusy: // it has cost no read, and does not know the size of its key
-		c.absent.put(key, entry[V]{read: l.read, failed: c.clock.Elapsed(), bytes: l.bytes, err: l.err})
+		c.absent.store(key, entry[V]{read: l.read, failed: c.clock.Elapsed(), bytes: l.bytes, err: l.err})
 	}
 }
 
@@ -190,37 +191,15 @@ func (c *cache[K, V]) finish(key K, l *load[V]) {
 func (c *cache[K, V]) forget(key K) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.present.remove(key)
-	c.absent.remove(key)
+	c.present.Delete(key)
+	c.absent.Delete(key)
 	delete(c.loads, key)
 }
 
-// generations is a map of bounded size. When young is full it replaces old, which drops the entries that have not been stored again.
-type generations[K comparable, V any] struct {
-	young, old   map[K]entry[V]
-	bytes, limit int // of young
+// table holds entries that take up to limit bytes together.
+type table[K comparable, V any] struct {
+	lru.Cache[K, entry[V]]
+	limit int
 }
 
-func (g *generations[K, V]) get(key K) (e entry[V], ok bool) {
-	if e, ok = g.young[key]; !ok {
-		e, ok = g.old[key]
-	}
-	return e, ok
-}
-
-func (g *generations[K, V]) put(key K, e entry[V]) {
-	if g.remove(key); g.young == nil || g.bytes+e.bytes+entryBytes > g.limit {
-		g.young, g.old, g.bytes = map[K]entry[V]{}, g.young, 0
-	}
-	g.young[key] = e
-	g.bytes += e.bytes + entryBytes
-}
-
-func (g *generations[K, V]) remove(key K) {
-	if e, ok := g.young[key]; ok {
-		g.bytes -= e.bytes + entryBytes
-	}
-	delete(g.young, key)
-	delete(g.old, key)
-	assert.That(g.bytes >= len(g.young)*entryBytes && (len(g.young) > 0 || g.bytes == 0), "a cache accounts for each entry once")
-}
+func (t *table[K, V]) store(key K, e entry[V]) { t.Put(key, e, e.bytes+entryBytes, t.limit) }

@@ -121,7 +121,7 @@ func TestUnknownKeysAreBounded(t *testing.T) {
 			})
 		}
 		g.Wait()
-		assert.LessOrEqual(t, len(c.absent.young)+len(c.absent.old), absentBytes/entryBytes)
+		assert.LessOrEqual(t, c.absent.Len(), absentBytes/entryBytes)
 		assert.Empty(t, c.loads)
 		_, _, _ = c.get(t.Context(), -1, 0, known.load)
 		assert.EqualValues(t, 1, known.reads.Load())

@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"math/rand/v2"
 	"reflect"
-	"sync"
 	"time"
 
 	"apus/impl/assert"
+	"apus/impl/lib/lru"
 	"apus/impl/perturb"
 	"apus/impl/policy"
 	"apus/impl/web"
@@ -124,13 +124,9 @@ func decoded[T any](req *web.Request, key string, entry []byte, decode func([]by
 	return v
 }
 
-// decodeCache memoizes decoded shared cache entries in two generations. A hit in the older
-// generation is promoted to the newer one. When the newer one is full it becomes the older
-// one, and the previous older one is dropped.
+// decodeCache memoizes decoded shared cache entries.
 type decodeCache struct {
-	mu           sync.Mutex
-	newer, older map[string]decodedEntry
-	size         int // bytes of newer
+	entries lru.Cache[string, decodedEntry]
 }
 
 // decodedEntry is a decoded value and the bytes it came from.
@@ -139,22 +135,15 @@ type decodedEntry struct {
 	value any
 }
 
-// Limits of one generation: the number of entries, and the bytes of their keys and raw values.
+// Limits of a decodeCache: the number of entries, and the bytes of their keys and raw values.
 // An entry takes about 1 KiB, but clients control the length of names.
 const (
-	maxDecodedEntries = 4096
-	maxDecodedBytes   = 4 << 20
+	maxDecodedEntries = 8192
+	maxDecodedBytes   = 8 << 20
 )
 
 func (r *decodeCache) find(key string, entry []byte) any {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	have, ok := r.newer[key]
-	if !ok {
-		if have, ok = r.older[key]; ok {
-			r.addLocked(key, have)
-		}
-	}
+	have, ok := r.entries.Get(key)
 	if !ok || !bytes.Equal(have.entry, entry) {
 		return nil
 	}
@@ -162,16 +151,6 @@ func (r *decodeCache) find(key string, entry []byte) any {
 }
 
 func (r *decodeCache) add(key string, entry []byte, value any) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.addLocked(key, decodedEntry{entry, value})
-}
-
-func (r *decodeCache) addLocked(key string, v decodedEntry) {
-	size := len(key) + len(v.entry)
-	if r.newer == nil || len(r.newer) >= maxDecodedEntries || r.size+size > maxDecodedBytes {
-		r.older, r.newer, r.size = r.newer, map[string]decodedEntry{}, 0
-	}
-	r.newer[key] = v
-	r.size += size
+	const minCost = maxDecodedBytes / maxDecodedEntries
+	r.entries.Put(key, decodedEntry{entry, value}, max(len(key)+len(entry), minCost), maxDecodedBytes)
 }

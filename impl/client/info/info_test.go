@@ -234,7 +234,7 @@ func TestDecodeCacheBytesAreBounded(t *testing.T) {
 	cache, common := newCache(), &Common{}
 	b := &backend{status: map[string]int{"/v1/a": 204}}
 	long := strings.Repeat("x", 7000)
-	for i := range 3 * maxDecodedEntries {
+	for i := range 3 * maxDecodedEntries / 2 {
 		name := strconv.Itoa(i)
 		if i%2 == 0 {
 			name += long
@@ -245,14 +245,14 @@ func TestDecodeCacheBytesAreBounded(t *testing.T) {
 		require.False(t, Container(t.Context(), b, req, "a", name).OK())
 	}
 	size := 0
-	for _, generation := range []map[string]decodedEntry{common.decodeCache.newer, common.decodeCache.older} {
-		require.LessOrEqual(t, len(generation), maxDecodedEntries)
-		for key, r := range generation {
+	for key := range cache.values {
+		if r, ok := common.decodeCache.entries.Get(key); ok {
 			size += len(key) + len(r.entry)
 		}
 	}
-	require.LessOrEqual(t, size, 2*maxDecodedBytes)
-	require.Greater(t, size, maxDecodedBytes)
+	require.LessOrEqual(t, common.decodeCache.entries.Len(), maxDecodedEntries)
+	require.LessOrEqual(t, size, maxDecodedBytes)
+	require.Greater(t, size, maxDecodedBytes/2)
 }
 
 func TestVersionsContainer(t *testing.T) {
@@ -310,7 +310,7 @@ func TestDecodeCacheIsBounded(t *testing.T) {
 		}
 		require.Nil(t, r.find(key, []byte("another")))
 	}
-	require.LessOrEqual(t, len(r.newer)+len(r.older), 2*maxDecodedEntries)
+	require.LessOrEqual(t, r.entries.Len(), maxDecodedEntries)
 	require.Nil(t, r.find("1", []byte("1")), "an unused entry is evicted")
 }
 

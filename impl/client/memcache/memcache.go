@@ -8,7 +8,6 @@
 package memcache
 
 import (
-	"container/list"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/lib/lru"
 )
 
 // entryOverhead is the estimated size of an entry in addition to its key and value.
@@ -24,29 +24,21 @@ const entryOverhead = 200
 
 // Local is an in-process cache. When it is full, it evicts the least recently used entries.
 type Local struct {
-	max   int64
+	max   int
 	clock host.Clock
-	mu    struct {
-		sync.Mutex
-		entries map[string]*list.Element
-		recent  *list.List // of *entry, most recently used first
-		size    int64
-	}
+
+	mu      sync.Mutex // makes Incr and the deletion of an expired entry atomic
+	entries lru.Cache[string, entry]
 }
 
 type entry struct {
-	key     string
 	value   []byte
 	expires time.Time // zero: never
 }
 
-func (e *entry) size() int64 { return int64(len(e.key) + len(e.value) + entryOverhead) }
-
 // NewLocal returns a cache that holds up to about maxBytes.
 func NewLocal(maxBytes int64, clock host.Clock) *Local {
-	c := &Local{max: maxBytes, clock: clock}
-	c.mu.entries, c.mu.recent = map[string]*list.Element{}, list.New()
-	return c
+	return &Local{max: int(maxBytes), clock: clock}
 }
 
 // Get returns the value of key, unless it has expired or been evicted. The caller must not
@@ -55,17 +47,8 @@ func (c *Local) Get(_ context.Context, key string) ([]byte, bool) {
 	now := c.clock.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	el := c.mu.entries[key]
-	if el == nil {
-		return nil, false
-	}
-	e := el.Value.(*entry)
-	if !e.expires.IsZero() && !now.Before(e.expires) {
-		c.removeLocked(el)
-		return nil, false
-	}
-	c.mu.recent.MoveToFront(el)
-	return e.value, true
+	e, ok := c.getLocked(key, now)
+	return e.value, ok
 }
 
 // GetEach calls Get for each key.
@@ -81,19 +64,15 @@ var errLarge = errors.New("memcache: the value is larger than the cache")
 
 // Set stores a copy of value.
 func (c *Local) Set(_ context.Context, key string, value []byte, ttl time.Duration) error {
-	e := &entry{key: key, value: append([]byte(nil), value...)}
+	e := entry{value: append([]byte(nil), value...)}
 	if ttl > 0 {
 		e.expires = c.clock.Now().Add(ttl)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if el := c.mu.entries[key]; el != nil {
-		c.removeLocked(el)
-	}
-	if e.size() > c.max {
+	if !c.putLocked(key, e) {
 		return errLarge
 	}
-	c.addLocked(e)
 	return nil
 }
 
@@ -101,55 +80,43 @@ func (c *Local) Set(_ context.Context, key string, value []byte, ttl time.Durati
 func (c *Local) Delete(_ context.Context, key string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if el := c.mu.entries[key]; el != nil {
-		c.removeLocked(el)
-	}
+	c.entries.Delete(key)
 }
+
+const decimal = 10
 
 // Incr adds delta to a counter. The counter is stored as decimal digits, as in memcached.
 func (c *Local) Incr(_ context.Context, key string, delta int64, ttl time.Duration) (int64, error) {
 	now := c.clock.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if el := c.mu.entries[key]; el != nil {
-		if e := el.Value.(*entry); e.expires.IsZero() || now.Before(e.expires) {
-			c.mu.recent.MoveToFront(el)
-			return c.countLocked(e, delta)
+	e, ok := c.getLocked(key, now)
+	if !ok {
+		e.value = []byte("0")
+		if ttl > 0 {
+			e.expires = now.Add(ttl)
 		}
-		c.removeLocked(el)
 	}
-	e := &entry{key: key, value: strconv.AppendInt(nil, max(0, delta), decimal)}
-	if ttl > 0 {
-		e.expires = now.Add(ttl)
-	}
-	c.addLocked(e)
-	return max(0, delta), nil
-}
-
-const decimal = 10
-
-func (c *Local) countLocked(e *entry, delta int64) (int64, error) {
 	n, err := strconv.ParseInt(string(e.value), decimal, 64)
 	if err != nil {
-		return 0, fmt.Errorf("memcache: value of %q is not a counter", e.key)
+		return 0, fmt.Errorf("memcache: value of %q is not a counter", key)
 	}
 	n = max(0, n+delta)
-	c.mu.size -= e.size()
 	e.value = strconv.AppendInt(nil, n, decimal) // readers may hold the old one
-	c.mu.size += e.size()
+	c.putLocked(key, e)
 	return n, nil
 }
 
-func (c *Local) addLocked(e *entry) {
-	c.mu.entries[e.key] = c.mu.recent.PushFront(e)
-	c.mu.size += e.size()
-	for c.mu.size > c.max {
-		c.removeLocked(c.mu.recent.Back())
+// getLocked returns the entry of key. It deletes one that has expired.
+func (c *Local) getLocked(key string, now time.Time) (entry, bool) {
+	e, ok := c.entries.Get(key)
+	if ok && !e.expires.IsZero() && !now.Before(e.expires) {
+		c.entries.Delete(key)
+		return entry{}, false
 	}
+	return e, ok
 }
 
-func (c *Local) removeLocked(el *list.Element) {
-	e := c.mu.recent.Remove(el).(*entry)
-	delete(c.mu.entries, e.key)
-	c.mu.size -= e.size()
+func (c *Local) putLocked(key string, e entry) (stored bool) {
+	return c.entries.Put(key, e, len(key)+len(e.value)+entryOverhead, c.max)
 }

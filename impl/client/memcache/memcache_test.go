@@ -35,8 +35,8 @@ func TestLocal(t *testing.T) {
 	}
 	c.Delete(ctx, "for ever")
 	c.Delete(ctx, "never there")
-	if _, ok := c.Get(ctx, "for ever"); ok || c.mu.size != 0 || c.mu.recent.Len() != 0 {
-		t.Errorf("deleted entry is still present (%d bytes, %d entries)", c.mu.size, c.mu.recent.Len())
+	if _, ok := c.Get(ctx, "for ever"); ok || c.entries.Cost() != 0 || c.entries.Len() != 0 {
+		t.Errorf("deleted entry is still present (%d bytes, %d entries)", c.entries.Cost(), c.entries.Len())
 	}
 }
 
@@ -47,8 +47,8 @@ func TestLocalIsBounded(t *testing.T) {
 		c.Set(ctx, fmt.Sprintf("%02d", i), make([]byte, 100), 0)
 		_, _ = c.Get(ctx, "00") // in use all the time
 	}
-	if n := c.mu.recent.Len(); n != capacity || c.mu.size > c.max {
-		t.Errorf("%d entries, %d bytes", n, c.mu.size)
+	if n := c.entries.Len(); n != capacity || c.entries.Cost() > c.max {
+		t.Errorf("%d entries, %d bytes", n, c.entries.Cost())
 	}
 	for key, want := range map[string]bool{"00": true, "01": false, "20": false, "21": true, "29": true} {
 		if _, ok := c.Get(ctx, key); ok != want {
@@ -81,7 +81,7 @@ func TestLocalCounts(t *testing.T) {
 		t.Error("Incr succeeded on a non-numeric value")
 	}
 	c.Delete(ctx, "n")
-	if c.mu.size != 0 {
-		t.Errorf("empty cache has size %d", c.mu.size)
+	if c.entries.Cost() != 0 {
+		t.Errorf("empty cache has size %d", c.entries.Cost())
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"strconv"
-	"sync"
 	"time"
 
 	"apus/impl/client/backend"
@@ -15,13 +14,8 @@ import (
 	"apus/impl/swift"
 )
 
-// policyCache caches the policies of recent containers. Entries of one container are adjacent
-// in the queue.
-type policyCache struct {
-	sync.Mutex
-	known map[swift.Path]cachedPolicy
-}
-
+// cachedPolicy is the policy of a recent container. Entries of one container are adjacent in the
+// queue.
 type cachedPolicy struct {
 	index int
 	since host.Stopwatch
@@ -35,9 +29,7 @@ const (
 // containerPolicy returns a container's correct policy. ok is false without a majority of its
 // servers.
 func (p *pass) containerPolicy(ctx context.Context, container swift.Path) (index int, ok bool) {
-	p.policies.Lock()
-	have, ok := p.policies.known[container]
-	p.policies.Unlock()
+	have, ok := p.policies.Get(container)
 	if ok && have.since.Elapsed() < policyAge {
 		return have.index, true
 	}
@@ -50,12 +42,7 @@ func (p *pass) containerPolicy(ctx context.Context, container swift.Path) (index
 	if have.index, ok = misplaced.Policy(responses, replicas); !ok {
 		return 0, false
 	}
-	p.policies.Lock()
-	defer p.policies.Unlock()
-	if len(p.policies.known) >= maxCached {
-		clear(p.policies.known)
-	}
-	p.policies.known[container] = have
+	p.policies.Put(container, have, 1, maxCached)
 	return have.index, true
 }
 

@@ -47,6 +47,7 @@ import (
 	"apus/impl/db/misplaced"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/lib/lru"
 	"apus/impl/lib/panics"
 	"apus/impl/swift"
 )
@@ -109,7 +110,6 @@ func (r *Reconciler) Once(ctx context.Context) error {
 		rows:  internalclient.NewRows(r.host.NodeNet(), r.swift.Hasher, r.rings, Agent),
 		nodes: backend.New(r.host.NodeNet(), backend.Config{ConnTimeout: connTimeout, NodeTimeout: nodeTimeout}),
 	}
-	p.policies.known = map[swift.Path]cachedPolicy{}
 	defer p.rows.Close()
 	defer p.nodes.Close()
 	err := p.walk(ctx)
@@ -132,7 +132,7 @@ type pass struct {
 	stats    *stats
 	rows     *internalclient.Rows
 	nodes    *backend.Client
-	policies policyCache
+	policies lru.Cache[swift.Path, cachedPolicy]
 }
 
 // isAssigned reports whether an entry is assigned to this process.

@@ -18,7 +18,7 @@ func TestParseCacheIsBounded(t *testing.T) {
 		get("hot")
 		get(fmt.Sprint(i))
 	}
-	if held := len(cache.young) + len(cache.old); parses["hot"] != 1 || held*20<<10 > 2*generationBytes {
+	if held := cache.entries.Len(); parses["hot"] != 1 || held*20<<10 > maxBytes {
 		t.Errorf("a setting in use was parsed %d times, and %d are held", parses["hot"], held)
 	}
 }

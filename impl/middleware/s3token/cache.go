@@ -1,10 +1,10 @@
 package s3token
 
 import (
-	"sync"
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/lib/lru"
 	"apus/impl/web"
 )
 
@@ -19,28 +19,18 @@ type entry struct {
 // signed reports whether the entry, which may be nil, has the secret that made a signature.
 func (e *entry) signed(p *web.Proof) bool { return e != nil && e.secret != "" && p.Check(e.secret) }
 
-// generationKeys is the number of access keys in each of the two generations of a cache.
-const generationKeys = 10_000
+// maxCachedKeys is the number of access keys in a cache.
+const maxCachedKeys = 20_000
 
-// cache holds entries by access key. Only a valid signature adds one. When the young generation
-// is full or has expired entries, it replaces the old one.
+// cache holds entries by access key. Only a valid signature adds one.
 type cache struct {
 	lifetime time.Duration
-	mu       struct {
-		sync.RWMutex
-		young, old map[string]*entry
-		youngAge   host.Stopwatch
-	}
+	entries  lru.Cache[string, *entry]
 }
 
 // get returns the entry of an access key, or nil if there is none or it has expired.
 func (c *cache) get(accessKey string) *entry {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	e, ok := c.mu.young[accessKey]
-	if !ok {
-		e = c.mu.old[accessKey]
-	}
+	e, _ := c.entries.Get(accessKey)
 	if e == nil || e.age.Elapsed() >= min(c.lifetime, e.lifetime) {
 		return nil
 	}
@@ -49,10 +39,5 @@ func (c *cache) get(accessKey string) *entry {
 
 // set replaces the entry of an access key. e may be nil.
 func (c *cache) set(accessKey string, e *entry) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.mu.young == nil || len(c.mu.young) >= generationKeys || c.mu.youngAge.Elapsed() >= c.lifetime {
-		c.mu.young, c.mu.old, c.mu.youngAge = map[string]*entry{}, c.mu.young, host.StartStopwatch()
-	}
-	c.mu.young[accessKey] = e
+	c.entries.Put(accessKey, e, 1, maxCachedKeys)
 }

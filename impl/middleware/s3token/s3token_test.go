@@ -293,11 +293,11 @@ func TestKeystoneIsUnavailable(t *testing.T) {
 func TestCacheIsBounded(t *testing.T) {
 	c := cache{lifetime: time.Hour}
 	e := &entry{age: host.StartStopwatch(), lifetime: time.Hour}
-	for i := range 2*generationKeys + 1 {
+	for i := range maxCachedKeys + 1 {
 		c.set(fmt.Sprint(i), e)
 	}
 	require.Nil(t, c.get("0"))
-	last := fmt.Sprint(2*generationKeys - 1)
+	last := fmt.Sprint(maxCachedKeys - 1)
 	require.Same(t, e, c.get(last))
 	c.set(last, nil)
 	require.Nil(t, c.get(last))

@@ -1,12 +1,11 @@
 package slo
 
 import (
-	"container/list"
 	"net/http"
 	"sort"
-	"sync"
 
 	"apus/impl/assert"
+	"apus/impl/lib/lru"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -68,17 +67,12 @@ type cacheKey struct{ path, versionID string }
 // is returned only for the headers of a response that the client's own request
 // has just received, so the cache bypasses neither authorization nor an overwrite.
 type manifestCache struct {
-	mu      sync.Mutex
-	entries map[cacheKey]*list.Element
-	recent  list.List // of *cacheEntry, most recently used first
-	bytes   int
+	entries lru.Cache[cacheKey, cacheEntry]
 }
 
 type cacheEntry struct {
-	key       cacheKey
 	validator string
 	index     *index
-	bytes     int
 }
 
 // validator identifies the stored manifest that a response describes.
@@ -88,9 +82,8 @@ func validator(h http.Header) string {
 
 // has reports whether there is an entry for key, current or not.
 func (c *manifestCache) has(key cacheKey) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.entries[key] != nil
+	_, ok := c.entries.Get(key)
+	return ok
 }
 
 // get returns the manifest that resp describes, or nil. It drops an outdated entry.
@@ -98,44 +91,20 @@ func (c *manifestCache) get(key cacheKey, resp *web.Response) *index {
 	if resp.Status != http.StatusOK {
 		return nil
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	e := c.entries[key]
-	if e == nil {
+	entry, ok := c.entries.Get(key)
+	if !ok {
 		return nil
 	}
-	entry := e.Value.(*cacheEntry)
 	if !isLarge(resp) || entry.validator != validator(resp.Header) {
-		c.removeLocked(e)
+		c.entries.Delete(key)
 		return nil
 	}
-	c.recent.MoveToFront(e)
 	return entry.index
 }
 
-func (c *manifestCache) add(entry *cacheEntry) {
-	if entry.bytes > cacheBytes {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.entries == nil {
-		c.entries = map[cacheKey]*list.Element{}
-	}
-	if old := c.entries[entry.key]; old != nil {
-		c.removeLocked(old)
-	}
-	c.entries[entry.key] = c.recent.PushFront(entry)
-	for c.bytes += entry.bytes; c.bytes > cacheBytes; {
-		c.removeLocked(c.recent.Back())
-	}
-	assert.That(len(c.entries) == c.recent.Len() && c.bytes >= entry.bytes, "the manifest cache accounts for each entry once")
-}
-
-func (c *manifestCache) removeLocked(e *list.Element) {
-	entry := c.recent.Remove(e).(*cacheEntry)
-	delete(c.entries, entry.key)
-	c.bytes -= entry.bytes
+// add caches x as the manifest that resp describes. size is its memory in bytes.
+func (c *manifestCache) add(key cacheKey, resp *web.Response, x *index, size int) {
+	c.entries.Put(key, cacheEntry{validator(resp.Header), x}, size, cacheBytes)
 }
 
 // load returns the manifest in the body of resp and closes that body. With keep,
@@ -155,7 +124,7 @@ func (c *manifestCache) load(key cacheKey, resp *web.Response, keep bool) (*inde
 	}
 	x := newIndex(segments)
 	if keep && len(segments) >= minCachedSegments {
-		c.add(&cacheEntry{key, validator(resp.Header), x, len(text) + len(segments)*segmentOverhead})
+		c.add(key, resp, x, len(text)+len(segments)*segmentOverhead)
 	}
 	return x, nil
 }

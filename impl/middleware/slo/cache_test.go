@@ -85,7 +85,7 @@ func TestManifestCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	var c manifestCache
 	resp := &web.Response{Status: http.StatusOK, Header: http.Header{markerHeader: {"true"}}}
 	add := func(path string, bytes int) {
-		c.add(&cacheEntry{cacheKey{path: path}, validator(resp.Header), &index{}, bytes})
+		c.add(cacheKey{path: path}, resp, &index{}, bytes)
 	}
 	add("used", cacheBytes/2)
 	add("idle", cacheBytes/2)

@@ -14,6 +14,7 @@ import (
 	"apus/impl/client/backend"
 	"apus/impl/client/internalclient"
 	"apus/impl/host"
+	"apus/impl/lib/lru"
 	"apus/impl/lib/panics"
 	"apus/impl/policy"
 	"apus/impl/queue/expiry"
@@ -69,11 +70,11 @@ func decide(t task, states []replicaState) (v verdict, modified swift.Timestamp)
 // prober queries object servers during one pass.
 type prober struct {
 	*Expirer
-	client *backend.Client
-	mu     struct {
+	client   *backend.Client
+	policies lru.Cache[swift.Path, *policy.Policy] // by container
+	mu       struct {
 		sync.Mutex
-		policies map[swift.Path]*policy.Policy // cached policy of each container
-		down     map[string]host.Stopwatch     // time since each unresponsive node or node/device failed
+		down map[string]host.Stopwatch // time since each unresponsive node or node/device failed
 	}
 }
 
@@ -85,7 +86,7 @@ const (
 
 func newProber(x *Expirer) *prober {
 	e := &prober{Expirer: x, client: backend.New(x.host.NodeNet(), x.nodes)}
-	e.mu.policies, e.mu.down = map[swift.Path]*policy.Policy{}, map[string]host.Stopwatch{}
+	e.mu.down = map[string]host.Stopwatch{}
 	return e
 }
 
@@ -192,10 +193,8 @@ func (e *prober) isDown(addr string) bool {
 
 // policy returns the storage policy of a container.
 func (e *prober) policy(ctx context.Context, container swift.Path) (*policy.Policy, error) {
-	e.mu.Lock()
-	pol := e.mu.policies[container]
-	e.mu.Unlock()
-	if pol != nil {
+	pol, ok := e.policies.Get(container)
+	if ok {
 		return pol, nil
 	}
 	header, err := e.Expirer.client.Send(ctx, internalclient.Request("HEAD", container), nil)
@@ -207,11 +206,6 @@ func (e *prober) policy(ctx context.Context, container swift.Path) (*policy.Poli
 	if pol = e.swift.Policies.ByIndex(index); err != nil || pol == nil {
 		return nil, fmt.Errorf("%s has the unknown storage policy %q", container, text)
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if len(e.mu.policies) >= maxPolicies {
-		clear(e.mu.policies)
-	}
-	e.mu.policies[container] = pol
+	e.policies.Put(container, pol, 1, maxPolicies)
 	return pol, nil
 }
