@@ -16,6 +16,7 @@ import (
 	"time"
 	"unicode"
 
+	"apus/impl/lib/bytesize"
 	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
@@ -120,16 +121,7 @@ func toFloat(n any) float64 {
 	return f
 }
 
-func formatSize(n any) string {
-	value, unit := toFloat(n), 0
-	for ; value >= 1024 && unit < 6; unit++ {
-		value /= 1024
-	}
-	if unit == 0 {
-		return fmt.Sprintf("%.0f B", value)
-	}
-	return fmt.Sprintf("%.1f %ciB", value, " KMGTPE"[unit])
-}
+func formatSize(n any) string { return bytesize.Format(toFloat(n)) }
 
 func formatCount(n any) string {
 	text := fmt.Sprint(n)

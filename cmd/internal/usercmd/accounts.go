@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/lib/bytesize"
 	"apus/impl/s3/iamapi"
-	"apus/impl/tools"
 )
 
 func (s *session) createAccount(ctx context.Context, args []string) (report, error) {
@@ -46,10 +46,8 @@ func accountTable(accounts ...iamapi.Account) string {
 func formatSize(n *int64) string {
 	if n == nil {
 		return "none"
-	} else if *n < 1024 {
-		return fmt.Sprint(*n, " B")
 	}
-	return tools.FormatBytes(uint64(*n))
+	return bytesize.Format(*n)
 }
 
 func (s *session) quota(ctx context.Context, args []string) (report, error) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"apus/impl/host"
-	"apus/impl/tools"
+	"apus/impl/lib/bytesize"
 	"apus/impl/tools/importer"
 )
 
@@ -29,14 +29,14 @@ func (b *bucketImport) describe() string {
 		line(more > 0, "and %d more keys", more)
 	}
 	p := b.Pass
-	line(true, "listed %d keys; copied %d versions and delete markers (%s), removed %d, changed %d tags and locks.", p.Source.Keys, p.Copied, formatBytes(p.CopiedBytes), p.Removed, p.Updated)
+	line(true, "listed %d keys; copied %d versions and delete markers (%s), removed %d, changed %d tags and locks.", p.Source.Keys, p.Copied, bytesize.FormatFromKiB(p.CopiedBytes), p.Removed, p.Updated)
 	line(p.Unlisted > 0, "%d of the copies are missing from the source's listing, and were found by other calls.", p.Unlisted)
 	line(p.Unverified > 0, "%d of the copies could not be checked against their ETags.", p.Unverified)
 	line(p.Changing > 0, "%d keys have changed since they were listed, and are left for the next run.", p.Changing)
 	problems(p)
 	if c := b.Comparison; c != nil {
 		line(true, "compared %d keys with %d versions (%s) and %d delete markers, in order, size, ETag, Last-Modified, metadata, tags and locks: %d differ.",
-			c.Source.Keys, c.Source.Versions, formatBytes(c.Source.Bytes), c.Source.DeleteMarkers, c.Differences)
+			c.Source.Keys, c.Source.Versions, bytesize.FormatFromKiB(c.Source.Bytes), c.Source.DeleteMarkers, c.Differences)
 		line(c.Redated > 0, "%d versions have a later Last-Modified than at the source, so that they follow the earlier writes of their keys.", c.Redated)
 		line(c.Unretained > 0, "%d versions have no retention of their own, and the default retention protects only later ones.", c.Unretained)
 		line(c.NewIDs > 0, "%d versions have a new ID.", c.NewIDs)
@@ -85,7 +85,6 @@ func progressLine(done, total, bytes int64, elapsed time.Duration) string {
 		filled := int(min(done, total) * width / total)
 		bar, share = strings.Repeat("=", filled)+bar[filled:], fmt.Sprintf("%d%%", min(done, total)*100/total)
 	}
-	return fmt.Sprintf("[%s] %s, %d keys, %s, %s/s", bar, share, done, formatBytes(bytes), formatBytes(int64(float64(bytes)/elapsed.Seconds())))
+	speed := int64(float64(bytes) / elapsed.Seconds())
+	return fmt.Sprintf("[%s] %s, %d keys, %s, %s/s", bar, share, done, bytesize.FormatFromKiB(bytes), bytesize.FormatFromKiB(speed))
 }
-
-func formatBytes(n int64) string { return tools.FormatBytes(uint64(n)) }

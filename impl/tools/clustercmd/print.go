@@ -12,7 +12,7 @@ import (
 
 	"apus/impl/cluster"
 	"apus/impl/cluster/reconcile"
-	"apus/impl/tools"
+	"apus/impl/lib/bytesize"
 )
 
 // These keep a status to one screen.
@@ -53,7 +53,7 @@ func (s *session) printPlan(p *reconcile.Plan) {
 	if p.Moved == 0 {
 		s.printf("No data moves.\n")
 	} else {
-		s.printf("%d of %d replicas of partitions move in %s, about %s.", p.Moved, p.Replicas, count(p.Steps, "step"), tools.FormatBytes(p.Bytes))
+		s.printf("%d of %d replicas of partitions move in %s, about %s.", p.Moved, p.Replicas, count(p.Steps, "step"), bytesize.FormatFromKiB(p.Bytes))
 		if p.Fullest != "" {
 			s.printf(" The fullest disk is then %s, at %d %%.", p.Fullest, p.FullestPercent)
 		}
@@ -136,7 +136,7 @@ func (st *Status) text(verbose bool) string {
 	if t := newTable(&b); len(st.Capacity) > 0 {
 		fmt.Fprintln(t, "\nPOLICY\tROOM FOR\tFULLEST DISK")
 		for _, c := range st.Capacity {
-			fmt.Fprintf(t, "%s\t%s\t%d %%\n", c.Policy, tools.FormatBytes(c.Room), c.FullestPercent)
+			fmt.Fprintf(t, "%s\t%s\t%d %%\n", c.Policy, bytesize.FormatFromKiB(c.Room), c.FullestPercent)
 		}
 		_ = t.Flush() // b cannot fail
 	}
@@ -191,13 +191,13 @@ func (st *Status) printMachines(w io.Writer, verbose bool) {
 			state = "DOWN, " + state
 		}
 		release, _, _ := strings.Cut(m.Release, ",") // without the commit
-		fmt.Fprintf(t, "%s\t%s\tr%dz%d\t%d\t%s\t%s\t%s\t%s\n", m.Name, m.Address, m.Region, m.Zone, len(m.Disks), tools.FormatBytes(used), tools.FormatBytes(size), release, state)
+		fmt.Fprintf(t, "%s\t%s\tr%dz%d\t%d\t%s\t%s\t%s\t%s\n", m.Name, m.Address, m.Region, m.Zone, len(m.Disks), bytesize.FormatFromKiB(used), bytesize.FormatFromKiB(size), release, state)
 		for _, d := range m.Disks {
 			if !verbose && (d.ordinary(&m) || budget == 0) {
 				continue
 			}
 			budget--
-			fmt.Fprintf(t, "  %s\tweight %g\t\t\t%s\t%s\t\t%s%s\n", d.Name, d.Weight, tools.FormatBytes(d.Used), tools.FormatBytes(d.Size),
+			fmt.Fprintf(t, "  %s\tweight %g\t\t\t%s\t%s\t\t%s%s\n", d.Name, d.Weight, bytesize.FormatFromKiB(d.Used), bytesize.FormatFromKiB(d.Size),
 				map[bool]string{true: "UNUSABLE, "}[d.Problem != ""], d.State)
 		}
 	}

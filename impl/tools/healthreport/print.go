@@ -10,8 +10,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"apus/impl/lib/bytesize"
 	"apus/impl/storage/health"
-	"apus/impl/tools"
 )
 
 // print writes the human-readable report, most important information first.
@@ -119,8 +119,8 @@ func printCapacity(out io.Writer, all []health.Capacity) {
 	w := table(out)
 	fmt.Fprintln(w, "\npolicy\tcapacity\tused\tfree\troom for objects\tfullest device\tdevices reporting\t")
 	for _, c := range all {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d%%\t%d of %d\t\n", c.Policy, tools.FormatBytes(c.Total), tools.FormatBytes(c.Used), tools.FormatBytes(c.Free),
-			tools.FormatBytes(c.Room), c.FullestPercent, c.Reporting, c.Devices)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d%%\t%d of %d\t\n", c.Policy, bytesize.FormatFromKiB(c.Total), bytesize.FormatFromKiB(c.Used), bytesize.FormatFromKiB(c.Free),
+			bytesize.FormatFromKiB(c.Room), c.FullestPercent, c.Reporting, c.Devices)
 	}
 	_ = w.Flush() // terminal output
 	if slices.ContainsFunc(all, func(c health.Capacity) bool { return c.Shared }) {
