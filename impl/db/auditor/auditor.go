@@ -23,6 +23,7 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/host/throttle"
 	"apus/impl/storage/devices"
 	"apus/impl/storage/health"
 	"apus/impl/storage/label"
@@ -133,7 +134,7 @@ func (a *Auditor) pass(ctx context.Context, pool *store.Pool) (took time.Duratio
 		return 0, err
 	}
 	a.overrides.Warn(a.host.Log, sweep.Available{Devices: names})
-	pace := sweep.NewCoarseLimiter(a.rate)
+	pace := throttle.New(throttle.Config{PerSecond: a.rate, CatchUp: time.Second, MinSleep: 50 * time.Millisecond})
 	for _, device := range names {
 		if a.overrides.Device(device) {
 			a.auditDevice(ctx, pool, pace, device)
@@ -153,7 +154,7 @@ func (a *Auditor) report(values map[string]any) {
 }
 
 // auditDevice audits the databases of a device.
-func (a *Auditor) auditDevice(ctx context.Context, pool *store.Pool, pace *sweep.Limiter, device string) {
+func (a *Auditor) auditDevice(ctx context.Context, pool *store.Pool, pace *throttle.Limiter, device string) {
 	root := path.Join(a.devices.Root, device, a.kind.dir)
 	partitions, err := a.list(root)
 	if err != nil {
@@ -188,7 +189,7 @@ func (a *Auditor) auditDevice(ctx context.Context, pool *store.Pool, pace *sweep
 
 // auditPartition audits the databases of a partition. It returns false if it skipped any,
 // because they stayed locked or ctx ended.
-func (a *Auditor) auditPartition(ctx context.Context, pool *store.Pool, pace *sweep.Limiter, dir string, r *health.AuditResult) (complete bool) {
+func (a *Auditor) auditPartition(ctx context.Context, pool *store.Pool, pace *throttle.Limiter, dir string, r *health.AuditResult) (complete bool) {
 	complete = true
 	suffixes, err := a.list(dir)
 	a.handleListError(dir, err, r)

@@ -155,9 +155,9 @@ func (p *pass) replicateAll(ctx context.Context, jobs iter.Seq[job]) {
 			}
 		})
 	}
-	pace := newPacer(p.perSecond)
+	pace := p.newLimiter()
 	for j := range jobs {
-		if pace.wait(ctx) != nil {
+		if pace.Wait(ctx, 1) != nil {
 			break
 		}
 		work <- j

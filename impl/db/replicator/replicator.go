@@ -45,6 +45,7 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/host/throttle"
 	"apus/impl/lib/panics"
 	"apus/impl/ring"
 	"apus/impl/storage/health"
@@ -205,31 +206,8 @@ func (r *Replicator) newPass(pool *store.Pool) (*pass, error) {
 	return &pass{Replicator: r, ring: found, pool: pool, client: client, tally: newTally(r.events, r.host.Clock.Now())}, nil
 }
 
-// pacer limits a rate of operations. After slow operations it catches up by at most
-// maxCatchUp.
-type pacer struct {
-	period time.Duration // 0: no limit
-	next   time.Duration
-	host.Stopwatch
-}
-
-const maxCatchUp = 5 * time.Second
-
-func newPacer(perSecond float64) *pacer {
-	p := &pacer{Stopwatch: host.StartStopwatch()}
-	if perSecond > 0 {
-		p.period = time.Duration(float64(time.Second) / perSecond)
-	}
-	return p
-}
-
-func (p *pacer) wait(ctx context.Context) error {
-	if p.period == 0 {
-		return ctx.Err()
-	}
-	now := p.Elapsed()
-	p.next = max(p.next, now-maxCatchUp)
-	wait := p.next - now
-	p.next += p.period
-	return host.Sleep(ctx, wait)
+// newLimiter returns a limiter for databases_per_second. As in Swift, a pass catches up by at most
+// five seconds after slow databases.
+func (r *Replicator) newLimiter() *throttle.Limiter {
+	return throttle.New(throttle.Config{PerSecond: r.perSecond, CatchUp: 5 * time.Second, FirstIsFree: true})
 }

@@ -60,10 +60,10 @@ func (s *Session) Stats() Stats { return s.p.tally.snapshot() }
 // Replicas yields the local databases for which skip is false, at most databases_per_second.
 func (s *Session) Replicas(ctx context.Context, skip func(Replica) bool) iter.Seq[Replica] {
 	return func(yield func(Replica) bool) {
-		pace := newPacer(s.p.perSecond)
+		pace := s.p.newLimiter()
 		for j := range s.p.jobs(ctx) {
 			r := Replica{j.device, j.part.number, j.file}
-			if !skip(r) && (pace.wait(ctx) != nil || !yield(r)) {
+			if !skip(r) && (pace.Wait(ctx, 1) != nil || !yield(r)) {
 				return
 			}
 		}

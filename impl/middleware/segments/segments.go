@@ -21,6 +21,7 @@ import (
 	"apus/impl/client/info"
 	"apus/impl/config"
 	"apus/impl/host"
+	"apus/impl/host/throttle"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
@@ -74,17 +75,16 @@ type Fetcher struct {
 	source string
 	limits Limits
 	watch  host.Stopwatch
-	pacer  pacer
 	denied bool // the client may not read a segment
+
+	paced   int64             // number of paced segments so far
+	limiter *throttle.Limiter // nil until the free ones are used up
 }
 
 // NewFetcher returns a Fetcher that retains ctx, which must live as long as the bodies that
 // use it. source identifies the filter in logs.
 func NewFetcher(ctx context.Context, next web.Handler, req *web.Request, source string, limits Limits) *Fetcher {
-	return &Fetcher{
-		ctx: ctx, next: next, req: req, source: source, limits: limits, watch: host.StartStopwatch(),
-		pacer: pacer{free: limits.Free, perSec: limits.PerSec},
-	}
+	return &Fetcher{ctx: ctx, next: next, req: req, source: source, limits: limits, watch: host.StartStopwatch()}
 }
 
 // Sub returns a sub-request on behalf of the client. source and agent identify its purpose in
@@ -160,30 +160,17 @@ func (f *Fetcher) logError(err error) {
 	}
 }
 
-// pacer limits the rate at which one request fetches small segments, which are expensive for
-// the few bytes they contain.
-type pacer struct {
-	free   int64 // segments left before the limit applies
-	perSec int64 // 0 for no limit
-	due    time.Duration
-}
-
-// wait waits until the next paced segment is due; now is the age of the
-// request.
-func (p *pacer) wait(ctx context.Context, now time.Duration) error {
-	if p.perSec <= 0 {
+// pace limits the rate at which one request fetches small segments, which are expensive for the
+// few bytes they contain. It returns when the next one is due.
+func (f *Fetcher) pace() error {
+	f.paced++
+	if f.limits.PerSec <= 0 || f.paced <= f.limits.Free {
 		return nil
 	}
-	if p.free > 0 {
-		p.free--
-		return nil
+	if f.limiter == nil {
+		f.limiter = throttle.New(throttle.Config{PerSecond: float64(f.limits.PerSec), FirstIsFree: true})
 	}
-	delay := p.due - now
-	p.due = max(p.due, now) + time.Second/time.Duration(p.perSec)
-	if delay <= 0 {
-		return nil
-	}
-	if err := host.Sleep(ctx, delay); err != nil {
+	if err := f.limiter.Wait(f.ctx, 1); err != nil {
 		return fmt.Errorf("waiting for the segment rate limit: %w", err)
 	}
 	return nil

@@ -163,7 +163,7 @@ func (s *stream) advance() error {
 		return nil
 	}
 	if p.Paced {
-		if err := s.f.pacer.wait(s.f.ctx, s.f.watch.Elapsed()); err != nil {
+		if err := s.f.pace(); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/host/throttle"
 	"apus/impl/policy"
 	"apus/impl/storage/devices"
 	"apus/impl/storage/diskfile"
@@ -29,8 +30,8 @@ type scan struct {
 	mode     string
 	devices  []string
 	named    bool // stats and log lines include the device names
-	files    *sweep.Limiter
-	bytes    *sweep.Limiter
+	files    *throttle.Limiter
+	bytes    *throttle.Limiter
 	stats    scanStats
 	watchers []watcher
 	failures int              // consecutive failures

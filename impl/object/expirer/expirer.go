@@ -45,6 +45,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/host/throttle"
 	"apus/impl/lib/panics"
 	"apus/impl/queue/expiry"
 	"apus/impl/storage/sweep"
@@ -67,7 +68,7 @@ type Expirer struct {
 	process, processes int64
 	interval           time.Duration
 	reportInterval     time.Duration // interval between progress log lines
-	pause              time.Duration // between objects
+	tasksPerSecond     float64       // 0 for no limit
 	concurrency        int
 	taskCacheSize      int // rows buffered for round-robin ordering
 	reclaimAge         time.Duration
@@ -112,9 +113,7 @@ func New(h *host.Host, sw *config.Swift, opts *config.Section, rings internalcli
 			NodeTimeout: opts.Seconds("node_timeout", 10*time.Second),
 		},
 	}
-	if perSecond := opts.Float("tasks_per_second", 50, 0, 1e6); perSecond > 0 {
-		x.pause = time.Duration(float64(time.Second) / perSecond)
-	}
+	x.tasksPerSecond = opts.Float("tasks_per_second", 50, 0, 1e6)
 	x.legacy = opts.Bool("dequeue_from_legacy", false) || strings.Contains(opts.String("__file__", ""), "expirer")
 	if x.processes > 0 && x.process >= x.processes {
 		opts.Fail("process", "must be less than processes")
@@ -213,13 +212,11 @@ func (p *pass) walk(ctx context.Context) error {
 	defer func() { _ = g.Wait() }() // the functions return no errors
 	g.SetLimit(p.concurrency)
 	var failed error
-	next := p.watch.Elapsed()
+	limiter := throttle.New(throttle.Config{PerSecond: p.tasksPerSecond, FirstIsFree: true})
 	for t := range interleave(p.tasks(ctx, &failed), p.taskCacheSize) {
-		now := p.watch.Elapsed()
-		if host.Sleep(ctx, next-now) != nil {
+		if limiter.Wait(ctx, 1) != nil {
 			break
 		}
-		next = max(next, now) + p.pause
 		g.Go(func() error {
 			p.processTask(ctx, t)
 			return nil

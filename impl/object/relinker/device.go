@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"apus/impl/host"
+	"apus/impl/host/throttle"
 	"apus/impl/storage/diskfile"
-	"apus/impl/storage/sweep"
 )
 
 const (
@@ -32,7 +32,7 @@ type devicePass struct {
 }
 
 // device performs the step on one device and reports the outcome.
-func (n *run) device(ctx context.Context, name string, rg *RingFile, limiter *sweep.Limiter) {
+func (n *run) device(ctx context.Context, name string, rg *RingFile, limiter *throttle.Limiter) {
 	p := &devicePass{run: n, ring: rg, log: n.log.With("device", name, "policy", rg.Policy.Name)}
 	p.report = PolicyProgress{
 		Step: n.Step, PartPower: rg.PartPower(), NextPartPower: rg.nextPower(), RingMD5: rg.MD5, StartTime: n.now(),
@@ -62,7 +62,7 @@ func (p *devicePass) snapshot() PolicyProgress {
 	return p.report
 }
 
-func (p *devicePass) partitions(ctx context.Context, limiter *sweep.Limiter) (err error) {
+func (p *devicePass) partitions(ctx context.Context, limiter *throttle.Limiter) (err error) {
 	if p.links, err = p.lock(ctx, limiter); err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (p *devicePass) checkRing() error {
 }
 
 // lock waits until no other relinker works on the device and policy.
-func (p *devicePass) lock(ctx context.Context, limiter *sweep.Limiter) (*diskfile.Relinker, error) {
+func (p *devicePass) lock(ctx context.Context, limiter *throttle.Limiter) (*diskfile.Relinker, error) {
 	opts := diskfile.RelinkOptions{
 		Power: p.ring.nextPower(), Cleanup: p.Step == Cleanup, Clobber: p.clobber,
 		Throttle: func(ctx context.Context) error { return limiter.Wait(ctx, 1) },

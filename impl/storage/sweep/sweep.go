@@ -12,6 +12,7 @@ import (
 	"apus/impl/config"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/host/throttle"
 	"apus/impl/lib/panics"
 )
 
@@ -51,6 +52,11 @@ func ReadPause(s *config.Section, rate string, log *slog.Logger) time.Duration {
 		return 0
 	}
 	return time.Duration(float64(time.Second) / perSecond)
+}
+
+// NewLimiter returns the limiter for a pass over files or bytes. A rate of 0 means no limit.
+func NewLimiter(perSecond float64) *throttle.Limiter {
+	return throttle.New(throttle.Config{PerSecond: perSecond, CatchUp: time.Second})
 }
 
 // Quiet keeps the logs of an idle daemon short. The zero value is ready for concurrent use.

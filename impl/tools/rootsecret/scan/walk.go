@@ -12,6 +12,7 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/event"
 	"apus/impl/host"
+	"apus/impl/host/throttle"
 	"apus/impl/storage/diskfile"
 	"apus/impl/storage/secretusage"
 	"apus/impl/storage/sweep"
@@ -75,7 +76,7 @@ type walker struct {
 	rewrap                        *Rewrap // nil unless the walk rewraps
 	resume                        position
 	tally                         secretusage.Tally // since the last advance
-	fileLimit, rowLimit, byteRate *sweep.Limiter
+	fileLimit, rowLimit, byteRate *throttle.Limiter
 
 	objects *diskfile.Device
 	pool    *store.Pool
