@@ -35,7 +35,8 @@ type attempts struct {
 func (l *lane) work(ctx context.Context, v *view, tasks []task) {
 	var changes []rows.Row
 	k := l.sourceKey(tasks[0].path(), v.bucket, v.config, l.id)
-	pair, looksAgain := k.pairedWith(v.to, func(n int) { l.pace.wait(ctx, n) }), v.to.KeepsIDs
+	pace := func(n int) { _ = l.pace.Wait(ctx, n) } // the copy notices the end of ctx
+	pair, looksAgain := k.pairedWith(v.to, pace), v.to.KeepsIDs
 	var refusal error // of a version that all later ones must follow
 	for i, t := range tasks {
 		var next []rows.Row

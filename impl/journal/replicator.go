@@ -14,6 +14,7 @@ import (
 	"apus/impl/client/s3"
 	"apus/impl/client/target"
 	"apus/impl/host"
+	"apus/impl/host/throttle"
 	"apus/impl/lib/panics"
 	"apus/impl/queue/rows"
 )
@@ -32,7 +33,7 @@ type replicator struct {
 	*sender
 	store *s3.Store // nil if the target has been removed
 	slots chan struct{}
-	pace  pacer
+	pace  *throttle.Limiter // for the bytes of all copies to the target
 	begun time.Time
 	clock host.Stopwatch
 
@@ -54,7 +55,8 @@ type laneState struct {
 func (s *sender) replicate(ctx context.Context) {
 	r := &replicator{
 		sender: s, begun: s.host.Clock.Now(), clock: host.StartStopwatch(), lanes: map[string]laneState{},
-		slots: make(chan struct{}, concurrentKeys), pace: pacer{rate: s.target.Rate, since: host.StartStopwatch()},
+		slots: make(chan struct{}, concurrentKeys),
+		pace:  throttle.New(throttle.Config{PerSecond: float64(s.target.Rate), CatchUp: 100 * time.Millisecond}),
 	}
 	if !s.target.Removed {
 		r.store, _ = target.NewStore(s.host, s.target.Config) // PutTarget has checked it
@@ -157,26 +159,3 @@ func (r *replicator) checkStore(ctx context.Context) error {
 }
 
 var errRemoved = errors.New(`the target has been removed, or is no longer for this account; add it again with "apus target add", or delete the rule`)
-
-// pacer limits the bytes per second of all copies to a target.
-type pacer struct {
-	rate  int64 // 0 for no limit
-	since host.Stopwatch
-
-	mu   sync.Mutex
-	paid time.Duration // after since, when the bytes so far may have been sent
-}
-
-// wait returns when n more bytes may be sent.
-func (p *pacer) wait(ctx context.Context, n int) {
-	if p.rate == 0 {
-		return
-	}
-	const burst = 100 * time.Millisecond
-	p.mu.Lock()
-	now := p.since.Elapsed()
-	p.paid = max(p.paid, now-burst) + time.Duration(n)*time.Second/time.Duration(p.rate)
-	pause := p.paid - now
-	p.mu.Unlock()
-	_ = host.Sleep(ctx, pause) // the copy notices the end of ctx
-}
