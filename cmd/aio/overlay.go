@@ -56,7 +56,7 @@ func (c *Config) overrides(kind daemon.Kind) map[string]string {
 func (c *Config) overlay(base host.FS, certificate []byte) (host.FS, error) {
 	const maxSize = 1 << 20
 	conf := c.etc(proxyConf)
-	old, err := host.ReadText(base, conf, maxSize)
+	old, err := host.ReadRawText(base, conf, maxSize)
 	if err != nil {
 		return nil, err
 	}

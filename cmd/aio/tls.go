@@ -46,7 +46,14 @@ func (c *Config) readCertificate() ([]byte, error) {
 // readText reads a file that a person may have saved.
 func readText(name string) ([]byte, error) {
 	raw, err := os.ReadFile(name)
-	return []byte(textfile.Normalize(string(raw))), err
+	if err != nil {
+		return nil, err
+	}
+	text, err := textfile.Decode(string(raw))
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", name, err)
+	}
+	return []byte(text), nil
 }
 
 func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {

@@ -42,7 +42,10 @@ func (o *options) setFile(name, file string) error {
 	if err != nil {
 		return err
 	}
-	value := textfile.Normalize(string(data))
+	value, err := textfile.Decode(string(data))
+	if err != nil {
+		return fmt.Errorf("%s %w", file, err)
+	}
 	if line, rest, _ := strings.Cut(value, "\n"); rest == "" {
 		value = line
 	}

@@ -153,14 +153,18 @@ func (o *aioOptions) resolveFaults(env environment) (err error) {
 		o.Faults = o.faults
 		return nil
 	}
-	text, err := os.ReadFile(o.faults)
+	raw, err := os.ReadFile(o.faults)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("--faults %s is neither a file with a fault plan nor one of %s", o.faults, strings.Join(doors.Names(), ", "))
 	}
 	if err != nil {
 		return fmt.Errorf("--faults %s: %w", o.faults, err)
 	}
-	o.Faults = textfile.Normalize(string(text)) + "\n" // an empty file is an invalid plan, not the absence of one
+	text, err := textfile.Decode(string(raw))
+	if err != nil {
+		return fmt.Errorf("--faults %s %w", o.faults, err)
+	}
+	o.Faults = text + "\n" // an empty file is an invalid plan, not the absence of one
 	return nil
 }
 

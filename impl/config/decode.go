@@ -12,12 +12,15 @@ import (
 var errUTF16 = errors.New("is UTF-16; save it as UTF-8, for example with iconv -f UTF-16 -t UTF-8")
 
 // decode splits a file into lines. It refuses UTF-16, because Python Swift may read the same file.
+// It accepts bytes that are not UTF-8, because Swift allows them in the hash secrets.
 func decode(raw string) ([]string, error) {
-	if textfile.IsUTF16(raw) {
+	if strings.HasPrefix(raw, "\xff\xfe") || strings.HasPrefix(raw, "\xfe\xff") {
 		return nil, errUTF16
 	}
-	text, err := textfile.Decode(raw)
-	return strings.Split(text, "\n"), err
+	if strings.Contains(raw, "\x00") {
+		return nil, textfile.ErrNUL
+	}
+	return strings.Split(textfile.Normalize(raw), "\n"), nil
 }
 
 // latin1 decodes text as Latin-1; encodeLatin1 reverses that.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"apus/impl/lib/textfile"
 	"apus/impl/swift"
 )
 
@@ -166,9 +167,9 @@ func TestEncodings(t *testing.T) {
 		"old Mac":            {strings.ReplaceAll(text, "\n", "\r"), ""},
 		"UTF-16 little end":  {"\xff\xfe" + utf16("lh"), "is UTF-16; save it as UTF-8"},
 		"UTF-16 big end":     {"\xfe\xff" + utf16("hl"), "is UTF-16; save it as UTF-8"},
-		"UTF-16 without BOM": {utf16("lh"), "is UTF-16; save it as UTF-8"},
-		"zeros at the end":   {"[a]\nx = 1\n" + strings.Repeat("\x00", 4096), "is damaged: it contains NUL bytes"},
-		"one zero":           {"[a]\nx = 1\x000\n", "is damaged: it contains NUL bytes"},
+		"UTF-16 without BOM": {utf16("lh"), "it is UTF-16 without a byte-order mark"},
+		"zeros at the end":   {"[a]\nx = 1\n" + strings.Repeat("\x00", 4096), textfile.ErrNUL.Error()},
+		"one zero":           {"[a]\nx = 1\x000\n", textfile.ErrNUL.Error()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			sw, err := readSwift(t, tt.text)

@@ -29,8 +29,22 @@ func ReadFile(fs FS, name string, limit int64) ([]byte, error) {
 	return text, nil
 }
 
-// ReadText is like ReadFile for a file that a person may have saved; see [textfile.Normalize].
+// ReadText is like ReadFile for a file that a person may have saved; see [textfile.Decode].
 func ReadText(fs FS, name string, limit int64) ([]byte, error) {
+	raw, err := ReadFile(fs, name, limit)
+	if err != nil {
+		return nil, err
+	}
+	text, err := textfile.Decode(string(raw))
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", name, err)
+	}
+	return []byte(text), nil
+}
+
+// ReadRawText is like ReadText for a format that allows any bytes, such as a configuration file.
+// It does not decode them; see [textfile.Normalize].
+func ReadRawText(fs FS, name string, limit int64) ([]byte, error) {
 	raw, err := ReadFile(fs, name, limit)
 	if err != nil {
 		return nil, err

@@ -87,21 +87,15 @@ const mimeTypesLimit = 1 << 20
 func readMimeTypes(fsys host.FS, dir string) (mimeTypes, error) {
 	m := mimeTypes{}
 	for _, name := range mimeFiles {
-		_ = m.read(fsys, name) // these files are optional
+		text, _ := host.ReadRawText(fsys, name, mimeTypesLimit) // these files are optional, and in any encoding
+		m.add(string(text))
 	}
-	if err := m.read(fsys, path.Join(dir, "mime.types")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	text, err := host.ReadText(fsys, path.Join(dir, "mime.types"), mimeTypesLimit)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	return m, nil
-}
-
-func (m mimeTypes) read(fsys host.FS, name string) error {
-	text, err := host.ReadText(fsys, name, mimeTypesLimit)
-	if err != nil {
-		return err
-	}
 	m.add(string(text))
-	return nil
+	return m, nil
 }
 
 // add parses lines that hold a type followed by its extensions. A word that starts with "#"

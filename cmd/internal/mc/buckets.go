@@ -181,7 +181,14 @@ func (s *session) setPolicyFile(ctx context.Context, args []string) error {
 // readFile reads a text file, whichever editor has saved it.
 func readFile(name string) ([]byte, error) {
 	raw, err := os.ReadFile(name)
-	return []byte(textfile.Normalize(string(raw))), err
+	if err != nil {
+		return nil, err
+	}
+	text, err := textfile.Decode(string(raw))
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", name, err)
+	}
+	return []byte(text), nil
 }
 
 func (s *session) showBucketPolicy(ctx context.Context, args []string) error {

@@ -213,12 +213,8 @@ func (s *session) importRules(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	text, err := textfile.Stream(s.In)
-	if err != nil {
-		return err
-	}
 	var doc lifecycleRules
-	in := json.NewDecoder(text)
+	in := json.NewDecoder(textfile.NewReader(s.In))
 	in.DisallowUnknownFields()
 	if err := in.Decode(&doc); err != nil || len(doc.Rules) == 0 {
 		return usagef(`standard input must have JSON such as {"Rules": [{"ID": "tmp", "Status": "Enabled", "Expiration": {"Days": 7}}]}: %v`, cmp.Or[any](err, "it has no rules"))

@@ -88,7 +88,11 @@ func readSetting(flag, file, fallback string) (string, error) {
 	if err != nil {
 		return "", usagef("%s: %v", flag, err)
 	}
-	text := strings.TrimSpace(textfile.Normalize(string(raw)))
+	text, err := textfile.Decode(string(raw))
+	if err != nil {
+		return "", usagef("%s: %s %v", flag, file, err)
+	}
+	text = strings.TrimSpace(text)
 	if text == "" {
 		return "", usagef("%s: %s is empty; name another file, or omit the flag", flag, file)
 	}

@@ -1,81 +1,72 @@
-// Package textfile decodes the files that people save, whichever editor or shell they use: UTF-8
-// or UTF-16, with or without a byte-order mark, and with the line endings of Unix, Windows or the
-// classic Mac OS.
+// Package textfile decodes the files that people save, whichever editor or shell they use: UTF-8,
+// or UTF-16 with a byte-order mark, and with the line endings of Unix, Windows or the classic
+// Mac OS. It does not guess the encoding of a file without a byte-order mark.
 package textfile
 
 import (
-	"bufio"
-	"encoding/binary"
+	"bytes"
 	"errors"
 	"io"
 	"strings"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// ErrDamaged is returned for a file that is not text. Its message follows the file's name.
-var ErrDamaged = errors.New("is damaged: it contains NUL bytes, as can happen after a power failure; rewrite it or restore a backup")
+// The errors for a file that is not text. Their messages follow the file's name.
+var (
+	ErrNotUTF8 = errors.New("is not UTF-8, and has no byte-order mark of UTF-16; save it as UTF-8")
+	ErrNUL     = errors.New("contains NUL bytes: it is UTF-16 without a byte-order mark, UTF-32, " +
+		"or damaged, as can happen after a power failure; save it as UTF-8, or restore a backup")
+	ErrTruncated = errors.New("is damaged: it ends in the middle of a character; rewrite it or restore a backup")
+)
 
-// Decode is like Normalize, but fails for a damaged file.
+// Decode returns the text of a file in UTF-8, in the form that [Normalize] returns.
 func Decode(raw string) (string, error) {
-	text := Normalize(raw)
-	if strings.Contains(text, "\x00") {
-		return "", ErrDamaged
+	text, err := io.ReadAll(NewReader(strings.NewReader(raw)))
+	if err != nil {
+		return "", err
 	}
-	return text, nil
+	if bytes.HasSuffix(text, []byte("\ufffd")) { // the decoder's replacement for an incomplete character
+		return "", ErrTruncated
+	}
+	return Normalize(string(text)), nil
 }
 
 const byteOrderMark = "\ufeff"
 
 var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
-// Normalize converts UTF-16 to UTF-8 and line endings to "\n", and removes byte-order marks,
-// including those that concatenating files leaves at the start of a line. Other bytes are
-// unchanged. It suits formats whose parsers skip what they do not understand, such as PEM.
+// Normalize converts line endings to "\n", and removes UTF-8 byte-order marks, including those
+// that concatenating files leaves at the start of a line. Other bytes are unchanged. Use it
+// instead of Decode for a format that allows any bytes, such as the hash secrets in swift.conf.
 func Normalize(raw string) string {
-	if order := utf16Order(raw); order != nil {
-		raw = fromUTF16([]byte(raw), order)
-	}
-	return strings.ReplaceAll(lineEnds.Replace(strings.TrimPrefix(raw, byteOrderMark)), "\n"+byteOrderMark, "\n")
+	text := lineEnds.Replace(strings.TrimPrefix(raw, byteOrderMark))
+	return strings.ReplaceAll(text, "\n"+byteOrderMark, "\n")
 }
 
-// Stream returns the text of r without a byte-order mark. Only UTF-16 is read to its end first.
-func Stream(r io.Reader) (io.Reader, error) {
-	in := bufio.NewReader(r)
-	start, _ := in.Peek(len(byteOrderMark)) // the caller meets an error in its own read
-	if string(start) == byteOrderMark {
-		_, _ = in.Discard(len(start)) // buffered
-	}
-	if !IsUTF16(string(start)) {
-		return in, nil
-	}
-	raw, err := io.ReadAll(in)
-	return strings.NewReader(Normalize(string(raw))), err
+// NewReader returns a reader of r's text in UTF-8, without the byte-order mark. Line endings are
+// unchanged. Its Read returns ErrNotUTF8 or ErrNUL at the first byte that is not text.
+func NewReader(r io.Reader) io.Reader {
+	return &reader{text: transform.NewReader(r, unicode.BOMOverride(encoding.UTF8Validator))}
 }
 
-// IsUTF16 reports whether a file is encoded as UTF-16.
-func IsUTF16(raw string) bool { return utf16Order(raw) != nil }
-
-// utf16Order returns the byte order of UTF-16 text, or nil for any other. Without a byte-order mark
-// it recognizes text that is mostly ASCII.
-func utf16Order(raw string) binary.ByteOrder {
-	switch {
-	case strings.HasPrefix(raw, "\xff\xfe"):
-		return binary.LittleEndian
-	case strings.HasPrefix(raw, "\xfe\xff"):
-		return binary.BigEndian
-	case strings.Count(raw, "\x00") <= len(raw)/4 || strings.Contains(raw, "\x00\x00"):
-		return nil
-	case strings.IndexByte(raw, 0)%2 == 0:
-		return binary.BigEndian
-	}
-	return binary.LittleEndian
+type reader struct {
+	text io.Reader
+	err  error // returned by all later reads
 }
 
-// fromUTF16 transcodes raw. Half a code unit at the end becomes NUL, which marks the file as damaged.
-func fromUTF16(raw []byte, order binary.ByteOrder) string {
-	units := make([]uint16, (len(raw)+1)/2)
-	for i := range len(raw) / 2 {
-		units[i] = order.Uint16(raw[2*i:])
+func (r *reader) Read(p []byte) (n int, err error) {
+	if r.err != nil {
+		return 0, r.err
 	}
-	return string(utf16.Decode(units))
+	n, r.err = r.text.Read(p)
+	if errors.Is(r.err, encoding.ErrInvalidUTF8) {
+		r.err = ErrNotUTF8
+	}
+	if i := bytes.IndexByte(p[:n], 0); i >= 0 {
+		n, r.err = i, ErrNUL
+	}
+	return n, r.err
 }

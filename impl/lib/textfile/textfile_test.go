@@ -4,6 +4,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/stretchr/testify/assert"
 
@@ -20,17 +21,31 @@ func TestDecode(t *testing.T) {
 		}
 	}
 	assert.Equal(t, "a\nb\xe9\n", textfile.Normalize("\ufeffa\r\n\ufeffb\xe9\r\n"), "concatenated files, one of them Latin-1")
-	for _, raw := range []string{"text\n\x00\x00\x00", "some\x00text", "\xff\xfea\x00b", "\xff\xfe\x00\x00a\x00\x00\x00"} {
-		_, err := textfile.Decode(raw)
-		assert.ErrorIs(t, err, textfile.ErrDamaged, "%q", raw)
+}
+
+func TestDecodeErrors(t *testing.T) {
+	for name, c := range map[string]struct {
+		raw  string
+		want error
+	}{
+		"zeros at the end":       {"text\n\x00\x00\x00", textfile.ErrNUL},
+		"one zero":               {"some\x00text", textfile.ErrNUL},
+		"UTF-16LE without a BOM": {"Z\x00o\x00\xeb\x00", textfile.ErrNUL},
+		"UTF-16BE without a BOM": {"\x00Z\x00o\x00\xeb", textfile.ErrNUL},
+		"UTF-32":                 {"\xff\xfe\x00\x00a\x00\x00\x00", textfile.ErrNUL},
+		"half a code unit":       {"\xff\xfea\x00b", textfile.ErrTruncated},
+		"Latin-1":                {"Zo\xeb\n", textfile.ErrNotUTF8},
+		"Latin-1 at the end":     {strings.Repeat("é", 10_000) + "\xeb", textfile.ErrNotUTF8},
+	} {
+		_, err := textfile.Decode(c.raw)
+		assert.ErrorIs(t, err, c.want, name)
 	}
 }
 
-func TestStream(t *testing.T) {
-	for name, raw := range textfiletest.Variants("AUTH_test/zoë") {
-		r, err := textfile.Stream(strings.NewReader(raw))
+func TestNewReader(t *testing.T) {
+	for name, raw := range textfiletest.Variants("AUTH_test/zoë🦆") {
+		got, err := io.ReadAll(textfile.NewReader(iotest.OneByteReader(strings.NewReader(raw))))
 		assert.NoError(t, err, name)
-		got, _ := io.ReadAll(r)
-		assert.Equal(t, "AUTH_test/zoë", string(got), name)
+		assert.Equal(t, "AUTH_test/zoë🦆", string(got), name)
 	}
 }

@@ -72,7 +72,7 @@ func readConf(fsys host.FS, name string) string {
 	if fsys == nil {
 		return ""
 	}
-	text, err := host.ReadText(fsys, name, maxConf)
+	text, err := host.ReadRawText(fsys, name, maxConf)
 	if err != nil {
 		return ""
 	}

@@ -164,19 +164,14 @@ func lines(args []string, in io.Reader) iter.Seq2[string, error] {
 		if isTerminal(in) {
 			return
 		}
-		text, err := textfile.Stream(in)
-		if err != nil {
-			yield("", err)
-			return
-		}
-		s := bufio.NewScanner(text)
-		for s.Scan() {
+		s := bufio.NewScanner(textfile.NewReader(in))
+		for s.Scan() && s.Err() == nil { // after an error, the last line is incomplete
 			if !yield(s.Text(), nil) {
 				return
 			}
 		}
 		if err := s.Err(); err != nil {
-			yield("", err)
+			yield("", fmt.Errorf("standard input: %w", err))
 		}
 	}
 }

@@ -239,7 +239,7 @@ func (s *session) readCertificate(from, proxyConf string) (*tls.Certificate, err
 // warnOfPending names the changes that the builders in a directory lack, and when to repeat them.
 func (s *session) warnOfPending(dir, when string) {
 	file := path.Join(dir, pendingFile)
-	if text, _ := host.ReadText(s.host.FS, file, maxConfSize); len(text) > 0 { // most have no such file
+	if text, _ := host.ReadRawText(s.host.FS, file, maxConfSize); len(text) > 0 { // most have no such file
 		fmt.Fprintf(s.std.Err, "warning: the builders lack changes that had not reached the rings. %s, run the commands in %s:\n\n", when, file)
 		for line := range strings.Lines(string(text)) {
 			fmt.Fprint(s.std.Err, "    ", line)
@@ -289,7 +289,7 @@ func (s *session) readConfs() (map[string]string, error) {
 	for _, e := range entries {
 		if !e.IsDir() && strings.HasSuffix(e.Name(), ".conf") && err == nil {
 			var text []byte
-			text, err = host.ReadText(s.host.FS, path.Join(string(s.dir), e.Name()), maxConfSize)
+			text, err = host.ReadRawText(s.host.FS, path.Join(string(s.dir), e.Name()), maxConfSize)
 			files[e.Name()] = string(text)
 		}
 	}

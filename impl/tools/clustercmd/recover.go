@@ -80,7 +80,7 @@ func (r *recovery) regroup(ctx context.Context) error {
 		return fmt.Errorf("%s: %w; run this on a machine that has survived", r.dir, agent.ErrNotMember)
 	}
 	name, ip, _ := strings.Cut(string(place), " ")
-	pending, _ := host.ReadText(r.host.FS, r.rescue(pendingFile), maxConfSize) // most have no such file
+	pending, _ := host.ReadRawText(r.host.FS, r.rescue(pendingFile), maxConfSize) // most have no such file
 	adoption := *r.session
 	adoption.std.Err, adoption.recovers = io.Discard, true // its warning names a file that is about to be removed
 	if err := adoption.run(ctx, "adopt", []string{"--dir", string(r.dir), "--replace-config", "--name", name, "--address", ip, r.rescue("")}); err != nil {

@@ -11,14 +11,12 @@ import (
 func Variants(text string) map[string]string {
 	windows := strings.ReplaceAll(text, "\n", "\r\n")
 	return map[string]string{
-		"plain":                  text,
-		"byte-order mark":        "\ufeff" + text,
-		"Windows":                windows,
-		"classic Mac OS":         strings.ReplaceAll(text, "\n", "\r"),
-		"UTF-16LE":               toUTF16("\ufeff"+windows, binary.LittleEndian),
-		"UTF-16BE":               toUTF16("\ufeff"+text, binary.BigEndian),
-		"UTF-16LE without a BOM": toUTF16(text, binary.LittleEndian),
-		"UTF-16BE without a BOM": toUTF16(text, binary.BigEndian),
+		"plain":           text,
+		"byte-order mark": "\ufeff" + text,
+		"Windows":         windows,
+		"classic Mac OS":  strings.ReplaceAll(text, "\n", "\r"),
+		"UTF-16LE":        toUTF16("\ufeff"+windows, binary.LittleEndian),
+		"UTF-16BE":        toUTF16("\ufeff"+text, binary.BigEndian),
 	}
 }
 
