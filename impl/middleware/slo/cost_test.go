@@ -36,7 +36,7 @@ func TestHostileManifestsAreCheap(t *testing.T) {
 		"keys": {"[{", `"a":0,`}, "no list": {"{", `"a":0,`}, "white space": {"[", " "}, "one path": {`[{"path":"`, "a"},
 		"ranges": {`[{"path":"/c/o","range":"`, "0-1,"}, "segments": {"[", `{"path":"/c/a"},`},
 		"long keys": {"[", `{"path":"/c/a","` + strings.Repeat("k", 9000) + `":0},`},
-		"UTF-16":    {"[\x00", "0\x00,\x00"},
+		"UTF-16":    {"\xff\xfe[\x00", "0\x00,\x00"},
 	} {
 		text := c.head + strings.Repeat(c.unit, (size-len(c.head))/len(c.unit))
 		req := filtertest.Request("PUT", "/v1/a/c/o?multipart-manifest=put")

@@ -40,7 +40,14 @@ func TestEncodings(t *testing.T) {
 	h := s.filter(t, "")
 	s.put("/seg/\U0001F600", "0123456789")
 	for name, text := range encodings(`[{"path": "/seg/😀", "size_bytes": 10}]`) {
-		if got := putManifest(h, text); got.Status != 201 {
+		got := putManifest(h, text)
+		if strings.HasPrefix(name, "UTF-32") || name == "UTF-16 big" || name == "UTF-16 little" {
+			if got.Status != 400 || !strings.Contains(got.Body, errEncoding.Error()) {
+				t.Errorf("%s: %d %s, want an error that names the encoding", name, got.Status, got.Body)
+			}
+			continue
+		}
+		if got.Status != 201 {
 			t.Errorf("%s: %d %s", name, got.Status, got.Body)
 		}
 	}

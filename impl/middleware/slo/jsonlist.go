@@ -7,6 +7,8 @@ import (
 	"errors"
 	"io"
 	"unicode/utf8"
+
+	"apus/impl/lib/textfile"
 )
 
 // Limits on one item of a manifest. Both are checked before the item is decoded.
@@ -17,6 +19,7 @@ const (
 
 var (
 	errNotJSON     = errors.New("Manifest must be valid JSON.\n")
+	errEncoding    = errors.New("Manifest must be valid JSON.\nIt contains NUL bytes. Send UTF-8, or UTF-16 with a byte-order mark.\n")
 	errNotList     = errors.New("Manifest must be a list.\n")
 	errItemTooLong = errors.New("Manifest has an entry that is too long.\n")
 )
@@ -29,12 +32,13 @@ type listReader struct {
 }
 
 func openList(body io.Reader) (*listReader, error) {
-	l := &listReader{in: toUTF8(body)}
+	l := &listReader{in: bufio.NewReader(textfile.NewReader(body))}
 	if first, err := l.peek(); err != nil || first != '[' {
-		if _, err := l.scan(); err == errItemTooLong || err == io.EOF && json.Valid(l.item.Bytes()) {
+		_, err := l.scan()
+		if err == errItemTooLong || err == io.EOF && json.Valid(l.item.Bytes()) {
 			return nil, errNotList
 		}
-		return nil, errNotJSON
+		return nil, notJSON(err)
 	}
 	_, _ = l.in.Discard(1) // cannot fail: already buffered
 	if next, _ := l.peek(); next == ']' {
@@ -51,7 +55,7 @@ func (l *listReader) next() (item any, err error) {
 	}
 	text := l.item.Bytes()
 	if err != nil || !utf8.Valid(text) || !json.Valid(text) {
-		return nil, errNotJSON
+		return nil, notJSON(err)
 	}
 	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.UseNumber()
@@ -62,6 +66,14 @@ func (l *listReader) next() (item any, err error) {
 		err = l.finish()
 	}
 	return item, err
+}
+
+// notJSON returns the error for an invalid manifest. readErr is what ended the read, or nil.
+func notJSON(readErr error) error {
+	if errors.Is(readErr, textfile.ErrNUL) {
+		return errEncoding
+	}
+	return errNotJSON
 }
 
 func (l *listReader) finish() error {

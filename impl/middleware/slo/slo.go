@@ -24,8 +24,9 @@
 //
 // # Differences from Swift
 //
-//   - A static large object manifest may be UTF-8, UTF-16 or UTF-32, with or without a byte-order
-//     mark. Its PUT is authorized before the body is read, even with heartbeat=on. An entry without
+//   - A static large object manifest must be UTF-8, or UTF-16 with a byte-order mark. Swift also
+//     accepts UTF-32, and UTF-16 without the mark.
+//   - A manifest's PUT is authorized before the body is read, even with heartbeat=on. An entry without
 //     inline data may have 16 KiB. The number of inline segments is limited to 10,000 or twice
 //     max_manifest_segments, whichever is greater (413). The list of errors is truncated at 8 KiB.
 //     The total size, including nested manifests, must be less than 2^63 - 1 bytes (400).
