@@ -29,7 +29,8 @@ func (b *bucketImport) describe() string {
 		line(more > 0, "and %d more keys", more)
 	}
 	p := b.Pass
-	line(true, "listed %d keys; copied %d versions and delete markers (%s), removed %d, changed %d tags and locks.", p.Source.Keys, p.Copied, bytesize.FormatFromKiB(p.CopiedBytes), p.Removed, p.Updated)
+	line(true, "listed %d keys; copied %d versions and delete markers (%s), removed %d, changed %d tags and locks.",
+		p.Source.Keys, p.Copied, bytesize.FormatFromKiB(p.CopiedBytes), p.Removed, p.Updated)
 	line(p.Unlisted > 0, "%d of the copies are missing from the source's listing, and were found by other calls.", p.Unlisted)
 	line(p.Unverified > 0, "%d of the copies could not be checked against their ETags.", p.Unverified)
 	line(p.Changing > 0, "%d keys have changed since they were listed, and are left for the next run.", p.Changing)
@@ -86,5 +87,6 @@ func progressLine(done, total, bytes int64, elapsed time.Duration) string {
 		bar, share = strings.Repeat("=", filled)+bar[filled:], fmt.Sprintf("%d%%", min(done, total)*100/total)
 	}
 	speed := int64(float64(bytes) / elapsed.Seconds())
-	return fmt.Sprintf("[%s] %s, %d keys, %s, %s/s", bar, share, done, bytesize.FormatFromKiB(bytes), bytesize.FormatFromKiB(speed))
+	return fmt.Sprintf("[%s] %s, %d keys, %s, %s/s",
+		bar, share, done, bytesize.FormatFromKiB(bytes), bytesize.FormatFromKiB(speed))
 }

@@ -53,7 +53,8 @@ func (s *session) printPlan(p *reconcile.Plan) {
 	if p.Moved == 0 {
 		s.printf("No data moves.\n")
 	} else {
-		s.printf("%d of %d replicas of partitions move in %s, about %s.", p.Moved, p.Replicas, count(p.Steps, "step"), bytesize.FormatFromKiB(p.Bytes))
+		s.printf("%d of %d replicas of partitions move in %s, about %s.",
+			p.Moved, p.Replicas, count(p.Steps, "step"), bytesize.FormatFromKiB(p.Bytes))
 		if p.Fullest != "" {
 			s.printf(" The fullest disk is then %s, at %d %%.", p.Fullest, p.FullestPercent)
 		}
@@ -191,13 +192,15 @@ func (st *Status) printMachines(w io.Writer, verbose bool) {
 			state = "DOWN, " + state
 		}
 		release, _, _ := strings.Cut(m.Release, ",") // without the commit
-		fmt.Fprintf(t, "%s\t%s\tr%dz%d\t%d\t%s\t%s\t%s\t%s\n", m.Name, m.Address, m.Region, m.Zone, len(m.Disks), bytesize.FormatFromKiB(used), bytesize.FormatFromKiB(size), release, state)
+		fmt.Fprintf(t, "%s\t%s\tr%dz%d\t%d\t%s\t%s\t%s\t%s\n", m.Name, m.Address, m.Region, m.Zone, len(m.Disks),
+			bytesize.FormatFromKiB(used), bytesize.FormatFromKiB(size), release, state)
 		for _, d := range m.Disks {
 			if !verbose && (d.ordinary(&m) || budget == 0) {
 				continue
 			}
 			budget--
-			fmt.Fprintf(t, "  %s\tweight %g\t\t\t%s\t%s\t\t%s%s\n", d.Name, d.Weight, bytesize.FormatFromKiB(d.Used), bytesize.FormatFromKiB(d.Size),
+			fmt.Fprintf(t, "  %s\tweight %g\t\t\t%s\t%s\t\t%s%s\n", d.Name, d.Weight,
+				bytesize.FormatFromKiB(d.Used), bytesize.FormatFromKiB(d.Size),
 				map[bool]string{true: "UNUSABLE, "}[d.Problem != ""], d.State)
 		}
 	}

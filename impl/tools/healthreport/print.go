@@ -119,7 +119,8 @@ func printCapacity(out io.Writer, all []health.Capacity) {
 	w := table(out)
 	fmt.Fprintln(w, "\npolicy\tcapacity\tused\tfree\troom for objects\tfullest device\tdevices reporting\t")
 	for _, c := range all {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d%%\t%d of %d\t\n", c.Policy, bytesize.FormatFromKiB(c.Total), bytesize.FormatFromKiB(c.Used), bytesize.FormatFromKiB(c.Free),
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d%%\t%d of %d\t\n", c.Policy,
+			bytesize.FormatFromKiB(c.Total), bytesize.FormatFromKiB(c.Used), bytesize.FormatFromKiB(c.Free),
 			bytesize.FormatFromKiB(c.Room), c.FullestPercent, c.Reporting, c.Devices)
 	}
 	_ = w.Flush() // terminal output
