@@ -94,7 +94,8 @@ func (r *run) printTotals(fills []diskUsage, used, avail int64) {
 	r.printf("Disk usage: space free: %s of %s\n", size(avail), size(used+avail))
 	byFill := func(a, b diskUsage) int { return cmp.Compare(a.percent, b.percent) }
 	r.printf("Disk usage: lowest: %s%%, highest: %s%%, avg: %s%%\n",
-		pyjson.FormatFloat(rounded(slices.MinFunc(fills, byFill).percent)), pyjson.FormatFloat(rounded(slices.MaxFunc(fills, byFill).percent)),
+		pyjson.FormatFloat(rounded(slices.MinFunc(fills, byFill).percent)),
+		pyjson.FormatFloat(rounded(slices.MaxFunc(fills, byFill).percent)),
 		pyjson.FormatFloat(100*float64(used)/float64(used+avail)))
 }
 
