@@ -18,8 +18,9 @@ const (
 )
 
 var (
-	errNotJSON     = errors.New("Manifest must be valid JSON.\n")
-	errEncoding    = errors.New("Manifest must be valid JSON.\nIt contains NUL bytes. Send UTF-8, or UTF-16 with a byte-order mark.\n")
+	errNotJSON  = errors.New("Manifest must be valid JSON.\n")
+	errEncoding = errors.New("Manifest must be valid JSON.\n" +
+		"It contains NUL bytes. Send UTF-8, or UTF-16 with a byte-order mark.\n")
 	errNotList     = errors.New("Manifest must be a list.\n")
 	errItemTooLong = errors.New("Manifest has an entry that is too long.\n")
 )

@@ -26,9 +26,9 @@
 //
 //   - A static large object manifest must be UTF-8, or UTF-16 with a byte-order mark. Swift also
 //     accepts UTF-32, and UTF-16 without the mark.
-//   - A manifest's PUT is authorized before the body is read, even with heartbeat=on. An entry without
-//     inline data may have 16 KiB. The number of inline segments is limited to 10,000 or twice
-//     max_manifest_segments, whichever is greater (413). The list of errors is truncated at 8 KiB.
+//   - A manifest's PUT is authorized before the body is read, even with heartbeat=on. An entry
+//     without inline data may have 16 KiB. The number of inline segments is limited to 10,000 or
+//     twice max_manifest_segments, whichever is greater (413). The list of errors is truncated at 8 KiB.
 //     The total size, including nested manifests, must be less than 2^63 - 1 bytes (400).
 //   - A static large object ignores X-Object-Manifest. Swift tries to read the segments that the
 //     header names as a manifest, and returns 500.
