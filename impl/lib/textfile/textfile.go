@@ -17,8 +17,8 @@ import (
 // The errors for a file that is not text. Their messages follow the file's name.
 var (
 	ErrNotUTF8 = errors.New("is not UTF-8, and has no byte-order mark of UTF-16; save it as UTF-8")
-	ErrNUL     = errors.New("contains NUL bytes: it is UTF-16 without a byte-order mark, UTF-32, " +
-		"or damaged, as can happen after a power failure; save it as UTF-8, or restore a backup")
+	ErrNUL     = errors.New("is damaged or in an unsupported encoding: it contains NUL bytes. " +
+		"After a power failure, restore a backup. If it is UTF-16 without a byte-order mark or UTF-32, save it as UTF-8")
 	ErrTruncated = errors.New("is damaged: it ends in the middle of a character; rewrite it or restore a backup")
 )
 
