@@ -159,3 +159,30 @@ func TestPolicyIsOfferedAfterTheGrowth(t *testing.T) {
 	w.settle()
 	require.False(t, w.Rings[3].Pending)
 }
+
+func TestAccountsFirst(t *testing.T) {
+	ring := func(name string, has float64, wants int) *ringState {
+		b, err := builder.New(time.Now, 4, has, 1)
+		require.NoError(t, err)
+		return &ringState{Ring: cluster.Ring{Name: name, Replicas: wants}, builder: b}
+	}
+	for name, c := range map[string]struct {
+		rings []*ringState
+		want  []string
+	}{
+		"all have one replica": {
+			[]*ringState{ring("account", 1, 3), ring("container", 1, 3), ring("object", 1, 3)}, []string{"account"},
+		},
+		"the account ring has two":   {[]*ringState{ring("account", 2, 3), ring("object", 1, 3)}, []string{"account", "object"}},
+		"the account ring keeps one": {[]*ringState{ring("account", 1, 1), ring("object", 1, 3)}, []string{"account", "object"}},
+		"the account ring is done":   {[]*ringState{ring("object", 1, 3)}, []string{"object"}},
+		"another ring has two":       {[]*ringState{ring("account", 1, 3), ring("object", 2, 3)}, []string{"account", "object"}},
+		"another ring keeps one":     {[]*ringState{ring("account", 1, 3), ring("object", 1, 1)}, []string{"account", "object"}},
+	} {
+		var got []string
+		for _, r := range accountsFirst(c.rings) {
+			got = append(got, r.Name)
+		}
+		require.Equal(t, c.want, got, name)
+	}
+}
