@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/ci/interop/peer"
+	"apus/impl/client/iamclient"
 	"apus/impl/host/real"
 	"apus/impl/s3/iamapi"
 )
@@ -71,7 +72,7 @@ func startCluster(t *testing.T, flags ...string) *cluster {
 }
 
 func (c *cluster) putTarget(name, url string) {
-	admin := iamapi.Client{
+	admin := iamclient.Client{
 		Endpoint: "http://" + c.addr, HTTP: http.DefaultClient, Clock: realHost.Clock,
 		Credentials: iamapi.Credentials{AccessKeyID: "admin:admin", SecretAccessKey: "admin"},
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"apus/cmd/internal/apply"
+	"apus/impl/client/iamclient"
 	"apus/impl/host/real"
 	"apus/impl/s3/iamapi"
 	"apus/impl/web"
@@ -71,8 +72,8 @@ func (c *Cluster) applyFile(ctx context.Context, file *apply.File) error {
 }
 
 // firstUser returns a client that reaches the proxy before others are admitted.
-func (c *Cluster) firstUser() *iamapi.Client {
-	return &iamapi.Client{
+func (c *Cluster) firstUser() *iamclient.Client {
+	return &iamclient.Client{
 		Endpoint: "http://localhost", HTTP: &http.Client{Transport: handlerTransport{c.front.proxy}}, Clock: real.Clock{},
 		Credentials: iamapi.Credentials{AccessKeyID: c.AccessKey, SecretAccessKey: c.SecretKey},
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -59,8 +60,8 @@ func (v *visit) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: resp.Status, Header: resp.Header, Body: resp.Body}, nil
 }
 
-func (v *visit) iam() *iamapi.Client {
-	return &iamapi.Client{Endpoint: ownEndpoint, HTTP: &http.Client{Transport: v}, Clock: v.env.Host.Clock, Credentials: v.session.keys}
+func (v *visit) iam() *iamclient.Client {
+	return &iamclient.Client{Endpoint: ownEndpoint, HTTP: &http.Client{Transport: v}, Clock: v.env.Host.Clock, Credentials: v.session.keys}
 }
 
 // call performs an action of IAM or STS.

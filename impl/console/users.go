@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
@@ -144,7 +145,7 @@ func (v *visit) showKey(key *iamapi.AccessKey) (*web.Response, error) {
 }
 
 func (v *visit) createUser() (*web.Response, error) {
-	u := iamapi.NewUser{Name: strings.TrimSpace(v.param("name")), Expires: v.expiration(), ReadOnly: v.param("read_only") != ""}
+	u := iamclient.NewUser{Name: strings.TrimSpace(v.param("name")), Expires: v.expiration(), ReadOnly: v.param("read_only") != ""}
 	if access := v.param("access"); access == "buckets" {
 		if u.Buckets = strings.FieldsFunc(v.param("buckets"), func(r rune) bool { return r == ' ' || r == ',' }); len(u.Buckets) == 0 {
 			return nil, refusal(http.StatusBadRequest, "Name at least one bucket.")

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/host"
 	"apus/impl/iam"
 	"apus/impl/s3/iamapi"
@@ -79,7 +80,7 @@ func (s *simulated) setUp() {
 
 // call sends a request to IAM or STS at the first proxy.
 func (s *simulated) call(keys iamapi.Credentials, action string, params ...string) *iamapi.Result {
-	api := iamapi.Client{Endpoint: s.owners[0].BaseURL, HTTP: s.owners[0].HTTP, Clock: s.cluster.Host(0).Clock, Credentials: keys}
+	api := iamclient.Client{Endpoint: s.owners[0].BaseURL, HTTP: s.owners[0].HTTP, Clock: s.cluster.Host(0).Clock, Credentials: keys}
 	r, err := api.Call(s.ctx, action, params...)
 	require.NoError(s.t, err, action)
 	return r

@@ -20,6 +20,7 @@ import (
 
 	"apus/cmd/aio"
 	"apus/cmd/aio/aiotest"
+	"apus/impl/client/iamclient"
 	"apus/impl/host/real"
 	"apus/impl/s3/iamapi"
 )
@@ -74,8 +75,8 @@ func (c client) with(key, secret string) client {
 	return c
 }
 
-func (c client) api() *iamapi.Client {
-	return &iamapi.Client{Endpoint: c.cluster.Endpoint, HTTP: c.cluster.Client(), Clock: real.Clock{}, Credentials: c.keys}
+func (c client) api() *iamclient.Client {
+	return &iamclient.Client{Endpoint: c.cluster.Endpoint, HTTP: c.cluster.Client(), Clock: real.Clock{}, Credentials: c.keys}
 }
 
 func (c client) call(action string, params ...string) *iamapi.Result {

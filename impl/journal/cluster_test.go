@@ -18,6 +18,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/journal"
@@ -148,7 +149,7 @@ func (w *world) setUp(hook net.Addr) {
 
 // call performs an action of IAM, and decodes its JSON into out, unless that is nil.
 func (w *world) call(keys iamapi.Credentials, out any, action string, params ...string) error {
-	api := iamapi.Client{Endpoint: w.swift[0].BaseURL, HTTP: w.swift[0].HTTP, Clock: w.cluster.Host(0).Clock, Credentials: keys}
+	api := iamclient.Client{Endpoint: w.swift[0].BaseURL, HTTP: w.swift[0].HTTP, Clock: w.cluster.Host(0).Clock, Credentials: keys}
 	r, err := api.Call(w.ctx, action, params...)
 	if err != nil || out == nil {
 		return err

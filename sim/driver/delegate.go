@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"apus/conformance/target"
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 	"apus/sim/reference"
 )
@@ -13,11 +14,11 @@ import (
 // AddDelegate creates an IAM user with all rights in the owner's account. It then sends half of the owner's S3 requests for objects.
 func (e *Endpoint) AddDelegate(ctx context.Context) error {
 	owner := users[reference.Owner]
-	client := iamapi.Client{
+	client := iamclient.Client{
 		Endpoint: "http://" + e.Proxies[0], HTTP: e.Client, Clock: clock(e.Now),
 		Credentials: iamapi.Credentials{AccessKeyID: owner.Name, SecretAccessKey: owner.Key},
 	}
-	key, err := client.AddUser(ctx, iamapi.NewUser{Name: "delegate", Policies: []string{"AmazonS3FullAccess"}})
+	key, err := client.AddUser(ctx, iamclient.NewUser{Name: "delegate", Policies: []string{"AmazonS3FullAccess"}})
 	if err != nil {
 		return fmt.Errorf("creating an IAM user: %w", err)
 	}

@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"net/http"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 	"apus/sim/reference"
 )
 
 // administrator returns a client for the reseller administrator.
-func (e *Endpoint) administrator() *iamapi.Client {
-	return &iamapi.Client{
+func (e *Endpoint) administrator() *iamclient.Client {
+	return &iamclient.Client{
 		Endpoint: "http://" + e.Proxies[0], HTTP: e.Client, Clock: clock(e.Now),
 		Credentials: iamapi.Credentials{AccessKeyID: "admin:admin", SecretAccessKey: "admin"},
 	}

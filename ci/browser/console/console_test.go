@@ -23,6 +23,7 @@ import (
 	"github.com/zitadel/oidc/v3/example/server/exampleop"
 	"github.com/zitadel/oidc/v3/example/server/storage"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 )
 
@@ -95,7 +96,7 @@ func TestEverydayUse(t *testing.T) {
 func TestFileManager(t *testing.T) {
 	c := start(t, "--memory", "--nodes", "1", "--bucket", "data")
 	c.s3("PUT", "/data", "versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
-	key, err := c.iam().AddUser(t.Context(), iamapi.NewUser{Name: "ann", Buckets: []string{"data/home/ann/"}})
+	key, err := c.iam().AddUser(t.Context(), iamclient.NewUser{Name: "ann", Buckets: []string{"data/home/ann/"}})
 	require.NoError(t, err)
 	ann, dir, downloads := c.open(), filepath.Join(t.TempDir(), "trip"), t.TempDir()
 	ann.login(key.AccessKeyID, key.SecretAccessKey)

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 )
 
@@ -51,7 +52,7 @@ func seed(c *cluster) aws.Credentials {
 		c.put("/media/2026/hills.png", landscape(), "Content-Type", "image/png", "X-Amz-Tagging", "project=website", "X-Amz-Meta-Author", "ann")
 	}
 	var key *iamapi.AccessKey
-	for _, u := range []iamapi.NewUser{
+	for _, u := range []iamclient.NewUser{
 		{Name: "ann", Policies: []string{"admin"}}, {Name: "grafana", Policies: []string{"read-only"}},
 		{Name: "backup", Buckets: []string{"backups"}, Expires: time.Now().AddDate(0, 3, 0).Format(time.RFC3339)},
 	} {

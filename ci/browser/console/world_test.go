@@ -30,6 +30,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 	"apus/impl/swift"
 )
@@ -75,8 +76,8 @@ type clock struct{}
 
 func (clock) Now() time.Time { return time.Now() }
 
-func (c *cluster) iam() *iamapi.Client {
-	return &iamapi.Client{Endpoint: c.Endpoint, HTTP: http.DefaultClient, Clock: clock{}, Credentials: iamapi.Credentials{AccessKeyID: "minioadmin", SecretAccessKey: "minioadmin"}}
+func (c *cluster) iam() *iamclient.Client {
+	return &iamclient.Client{Endpoint: c.Endpoint, HTTP: http.DefaultClient, Clock: clock{}, Credentials: iamapi.Credentials{AccessKeyID: "minioadmin", SecretAccessKey: "minioadmin"}}
 }
 
 // s3 sends a request as the first user, and returns the status and the body.

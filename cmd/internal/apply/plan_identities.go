@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/iam"
 	"apus/impl/s3/accesspolicy"
 	"apus/impl/s3/iamapi"
@@ -377,7 +378,7 @@ func (p *planner) planRole(name string, want, have *Role) {
 	}
 	t.requireSame("path", cmp.Or(want.Path, "/"), cmp.Or(have.Path, "/"))
 	if t.manages("description") && want.Description != have.Description {
-		t.step(Update, "description", t.call("UpdateRole", "Description", cmp.Or(want.Description, iamapi.Blank))).
+		t.step(Update, "description", t.call("UpdateRole", "Description", cmp.Or(want.Description, iamclient.Blank))).
 			show(have.Description, want.Description)
 	}
 	if t.manages("maxSessionDuration") && cmp.Or(want.MaxSessionDuration, iam.DefaultSession) != cmp.Or(have.MaxSessionDuration, iam.DefaultSession) {

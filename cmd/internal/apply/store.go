@@ -16,6 +16,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/client/s3"
 	"apus/impl/lib/panics"
 	"apus/impl/s3/cors"
@@ -27,7 +28,7 @@ const concurrency = 8
 
 // Store is the account of a client.
 type Store struct {
-	iam *iamapi.Client
+	iam *iamclient.Client
 	s3  *s3.Store
 	who *iamapi.Result // of GetCallerIdentity
 	// swiftToken and info ask once.
@@ -36,7 +37,7 @@ type Store struct {
 }
 
 // Connect identifies a client. ctx limits all later requests.
-func Connect(ctx context.Context, c *iamapi.Client) (*Store, error) {
+func Connect(ctx context.Context, c *iamclient.Client) (*Store, error) {
 	keys := aws.Credentials{AccessKeyID: c.Credentials.AccessKeyID, SecretAccessKey: c.Credentials.SecretAccessKey, SessionToken: c.Credentials.SessionToken}
 	s := &Store{iam: c, s3: &s3.Store{Endpoint: c.Endpoint, Transport: c.HTTP.Transport, Clock: c.Clock, Credentials: keys}}
 	s.swiftToken = sync.OnceValues(func() (string, error) { return c.SwiftToken(ctx) })

@@ -13,6 +13,7 @@ import (
 	"apus/cmd/aio"
 	"apus/cmd/aio/aiotest"
 	"apus/cmd/internal/apply"
+	"apus/impl/client/iamclient"
 	"apus/impl/host/real"
 	"apus/impl/s3/iamapi"
 )
@@ -22,14 +23,14 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // world is a client of a cluster, with its variables.
 type world struct {
 	t      *testing.T
-	client *iamapi.Client
+	client *iamclient.Client
 	env    map[string]string
 }
 
 func start(t *testing.T, cfg aio.Config) world {
 	cfg.Nodes, cfg.Consistency = 1, aio.Strong
 	c := aiotest.Start(t, cfg)
-	w := world{t, &iamapi.Client{Endpoint: c.Endpoint, HTTP: c.Client(), Clock: real.Clock{}}, map[string]string{"SECRET": "first-secret", "OTHER": "second-secret"}}
+	w := world{t, &iamclient.Client{Endpoint: c.Endpoint, HTTP: c.Client(), Clock: real.Clock{}}, map[string]string{"SECRET": "first-secret", "OTHER": "second-secret"}}
 	return w.as(c.AccessKey, c.SecretKey)
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/host/real"
 	"apus/impl/lib/usertext"
 	"apus/impl/s3/iamapi"
@@ -13,13 +14,13 @@ import (
 
 // This file has the commands of "mc admin" that change users, groups and policies. They use IAM, not MinIO's admin API. Each can be repeated.
 
-func (s *session) iam(ctx context.Context, alias string) (*iamapi.Client, error) {
+func (s *session) iam(ctx context.Context, alias string) (*iamclient.Client, error) {
 	t, err := s.remote(ctx, alias)
 	if err == nil && t.bucket != "" {
 		err = usagef("%q is not an alias; omit the bucket", alias)
 	}
 	keys := iamapi.Credentials{AccessKeyID: t.AccessKey, SecretAccessKey: t.SecretKey}
-	return &iamapi.Client{Endpoint: t.URL, HTTP: t.client, Clock: real.Clock{}, Credentials: keys}, err
+	return &iamclient.Client{Endpoint: t.URL, HTTP: t.client, Clock: real.Clock{}, Credentials: keys}, err
 }
 
 // addUser creates a user whose name is its access key, or changes its secret.
@@ -70,7 +71,7 @@ func checkKey(key, secret string) error {
 }
 
 // setKey leaves a key alone if it has the secret already, because clients may be using it.
-func setKey(ctx context.Context, c *iamapi.Client, user, key, secret string, exists bool) error {
+func setKey(ctx context.Context, c *iamclient.Client, user, key, secret string, exists bool) error {
 	if exists {
 		r, err := c.Call(ctx, "ListAccessKeys", "UserName", user, "SecretDigest", iamapi.SecretDigest(key, secret))
 		if err != nil || r.HasSecret() {
@@ -106,7 +107,7 @@ func (s *session) createPolicy(ctx context.Context, args []string) error {
 const writeOnly = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"arn:aws:s3:::*"}]}`
 
 // findPolicy returns the ARN of a policy. One that the account has created overrides MinIO's built-in policy of that name.
-func findPolicy(ctx context.Context, c *iamapi.Client, name string) (string, error) {
+func findPolicy(ctx context.Context, c *iamclient.Client, name string) (string, error) {
 	r, err := c.Call(ctx, "GetPolicy", "PolicyArn", ownPolicy(name))
 	if iamapi.HasCode(err, "NoSuchEntity") {
 		switch name {

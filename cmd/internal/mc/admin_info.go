@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 )
 
@@ -58,7 +59,7 @@ func (s *session) showUser(ctx context.Context, args []string) error {
 	return err
 }
 
-func (s *session) users(ctx context.Context, alias string) (c *iamapi.Client, all []iamapi.Entity, err error) {
+func (s *session) users(ctx context.Context, alias string) (c *iamclient.Client, all []iamapi.Entity, err error) {
 	if c, err = s.iam(ctx, alias); err == nil {
 		err = c.Pages(ctx, "ListUsers", func(r *iamapi.Result) { all = append(all, r.Users.All()...) })
 	}

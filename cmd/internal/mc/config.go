@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"apus/cmd/internal/miniotarget"
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 )
 
@@ -61,7 +62,7 @@ func (s *session) setConfig(ctx context.Context, args []string) error {
 	return err
 }
 
-func (s *session) putTarget(ctx context.Context, c *iamapi.Client, typ, id string, settings map[string]string) error {
+func (s *session) putTarget(ctx context.Context, c *iamclient.Client, typ, id string, settings map[string]string) error {
 	t, warnings, err := miniotarget.Convert(typ, id, settings)
 	if err != nil {
 		return usagef("%v; give all settings of the target in one command", err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 )
 
@@ -56,7 +57,7 @@ func (s *session) addServiceAccount(ctx context.Context, args []string) error {
 	return err
 }
 
-func getUser(ctx context.Context, c *iamapi.Client, name string) (*iamapi.Entity, error) {
+func getUser(ctx context.Context, c *iamclient.Client, name string) (*iamapi.Entity, error) {
 	if name == "" { // IAM would take it for the caller
 		return nil, usagef("the name of the user is empty")
 	}
@@ -69,7 +70,7 @@ func getUser(ctx context.Context, c *iamapi.Client, name string) (*iamapi.Entity
 
 // putServiceUser creates or changes the user for a service account of the first user. Its one policy is that of --policy.
 // Without that flag, an existing one keeps its policy, and a new one may do everything.
-func (s *session) putServiceUser(ctx context.Context, c *iamapi.Client, key, secret string) (err error) {
+func (s *session) putServiceUser(ctx context.Context, c *iamclient.Client, key, secret string) (err error) {
 	text := []byte(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}`)
 	if s.key.policy != nil {
 		if text, err = readFile(*s.key.policy); err != nil {
@@ -92,7 +93,7 @@ func (s *session) putServiceUser(ctx context.Context, c *iamapi.Client, key, sec
 		return fmt.Errorf("%s is the name of a user; choose another access key", key)
 	}
 	if s.key.policy != nil || len(user.PolicyNames) == 0 {
-		if _, err := c.Call(ctx, "PutUserPolicy", "UserName", key, "PolicyName", "svcacct", "PolicyDocument", cmp.Or(string(text), iamapi.Blank)); err != nil {
+		if _, err := c.Call(ctx, "PutUserPolicy", "UserName", key, "PolicyName", "svcacct", "PolicyDocument", cmp.Or(string(text), iamclient.Blank)); err != nil {
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 )
 
@@ -47,7 +48,7 @@ func usagef(format string, args ...any) error { return UsageError{fmt.Errorf(for
 // session is one run of a command.
 type session struct {
 	Environment
-	client iamapi.Client
+	client iamclient.Client
 	json   bool
 
 	policies, buckets, files []string

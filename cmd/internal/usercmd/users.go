@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 )
 
@@ -41,7 +42,7 @@ func (s *session) incomplete(name string) error {
 }
 
 func (s *session) addUser(ctx context.Context, args []string) (report, error) {
-	k, err := s.client.AddUser(ctx, iamapi.NewUser{Name: args[0], Policies: s.policies, Buckets: s.buckets, ReadOnly: s.readOnly, Expires: s.expires})
+	k, err := s.client.AddUser(ctx, iamclient.NewUser{Name: args[0], Policies: s.policies, Buckets: s.buckets, ReadOnly: s.readOnly, Expires: s.expires})
 	if err != nil || k == nil {
 		return report{}, cmp.Or(err, s.incomplete("CreateAccessKey"))
 	}

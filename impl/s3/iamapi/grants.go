@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// BucketsPolicyName is the name of the inline policy that holds the grants of a user, a group or a role.
+const BucketsPolicyName = "buckets"
+
 // Grant is the right to the objects in a bucket, or to those with a prefix. Its holder cannot change who has access, delete versions,
 // or change the settings of the bucket.
 type Grant struct {

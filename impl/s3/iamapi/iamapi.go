@@ -1,4 +1,5 @@
-// Package iamapi has the documents of Amazon's IAM and STS protocols as apus serves them, and a client.
+// Package iamapi has the documents of Amazon's IAM and STS protocols as apus serves them. Package iamclient
+// sends the requests.
 //
 // A request is a form with an Action, sent by POST to "/" and signed with Signature Version 4. Fields and
 // parameters that Amazon lacks are marked as extensions; its SDKs ignore them.
@@ -8,6 +9,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -16,6 +18,11 @@ import (
 	"strings"
 	"time"
 )
+
+// IsSTS reports whether an action belongs to STS, and not to IAM.
+func IsSTS(action string) bool {
+	return strings.HasPrefix(action, "AssumeRole") || action == "GetCallerIdentity" || action == "GetSessionToken"
+}
 
 // The values of a Status.
 const (
@@ -235,6 +242,12 @@ type Error struct {
 }
 
 func (e *Error) Error() string { return e.Code + ": " + e.Message }
+
+// HasCode reports whether err is a refusal with a code.
+func HasCode(err error, code string) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Code == code
+}
 
 // Errorf returns an error with the status that Amazon sends for its code.
 func Errorf(code, format string, args ...any) *Error {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/s3/iamapi"
 )
 
@@ -164,7 +165,7 @@ func (c *testCase) beginSession(ctx context.Context) {
 
 // callIAM sends a request to IAM or STS that must succeed. It returns nil otherwise.
 func (c *testCase) callIAM(ctx context.Context, as *identity, action string, params ...string) *iamapi.Result {
-	client := iamapi.Client{Endpoint: c.endpoint(), HTTP: c.http, Clock: c.clock, Credentials: as.keys}
+	client := iamclient.Client{Endpoint: c.endpoint(), HTTP: c.http, Clock: c.clock, Credentials: as.keys}
 	result, err := client.Call(ctx, action, params...)
 	if err != nil {
 		c.fail(fmt.Errorf("%s %q: %w", action, params, err))

@@ -16,6 +16,7 @@ import (
 
 	"apus/conformance/s3"
 	"apus/conformance/target"
+	"apus/impl/client/iamclient"
 	"apus/impl/host"
 	"apus/impl/s3/iamapi"
 	"apus/sim/cluster"
@@ -276,7 +277,7 @@ func (w *Workload) send(ctx context.Context, c *change) {
 // call sends a request to IAM or STS. It returns nil unless that succeeds.
 func (w *Workload) call(ctx context.Context, x *exchange, keys iamapi.Credentials, action string, params ...string) *iamapi.Result {
 	k := w.site.Owner
-	client := iamapi.Client{Endpoint: k.BaseURL, HTTP: k.HTTP, Clock: w.site.Clock, Credentials: keys}
+	client := iamclient.Client{Endpoint: k.BaseURL, HTTP: k.HTTP, Clock: w.site.Clock, Credentials: keys}
 	result, err := client.Call(ctx, action, params...)
 	if e, ok := errors.AsType[*iamapi.Error](err); ok {
 		x.status, x.code = e.Status, e.Code

@@ -1,20 +1,22 @@
-package iamapi
+package iamclient
 
 import (
 	"context"
 	"fmt"
 	"net/http"
 	"strings"
+
+	"apus/impl/s3/iamapi"
 )
 
 // This file lets a client use the Swift API with the same key, for the quotas and storage policies that S3 lacks.
 
 // SwiftToken logs in to the Swift API. The iam filter takes an access key as the user, and tempauth only ACCOUNT:NAME.
-// A refusal is an [*Error].
+// A refusal is an [*iamapi.Error].
 func (c *Client) SwiftToken(ctx context.Context) (string, error) {
 	keys := c.Credentials
 	users := []string{keys.AccessKeyID}
-	if !IsGenerated(keys.AccessKeyID) && !strings.Contains(keys.AccessKeyID, ":") {
+	if !iamapi.IsGenerated(keys.AccessKeyID) && !strings.Contains(keys.AccessKeyID, ":") {
 		r, err := c.Call(ctx, "GetCallerIdentity")
 		if err != nil {
 			return "", err
@@ -34,7 +36,8 @@ func (c *Client) SwiftToken(ctx context.Context) (string, error) {
 			return resp.Header.Get("X-Auth-Token"), nil
 		}
 	}
-	return "", &Error{status, http.StatusText(status), fmt.Sprintf("the key %q cannot log in to the Swift API; use that of an IAM user with the policy admin", keys.AccessKeyID)}
+	const message = "the key %q cannot log in to the Swift API; use that of an IAM user with the policy admin"
+	return "", &iamapi.Error{Status: status, Code: http.StatusText(status), Message: fmt.Sprintf(message, keys.AccessKeyID)}
 }
 
 // Swift sends a request without a body. The body of the response is closed.

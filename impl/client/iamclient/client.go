@@ -1,4 +1,5 @@
-package iamapi
+// Package iamclient is a client of the IAM and STS APIs of apus. Package iamapi has their documents.
+package iamclient
 
 import (
 	"bytes"
@@ -8,7 +9,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"encoding/xml"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -20,6 +20,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"apus/impl/host"
+	"apus/impl/s3/iamapi"
 )
 
 // Client calls IAM and STS at an S3 endpoint. It does not retry.
@@ -28,25 +29,20 @@ type Client struct {
 	HTTP     *http.Client
 	Clock    host.Clock
 	// Credentials sign the requests. They are empty for AssumeRoleWithWebIdentity.
-	Credentials Credentials
+	Credentials iamapi.Credentials
 	// Account, if not empty, is the account that a reseller administrator acts in.
 	Account string
 }
 
 const maxResponse = 16 << 20
 
-// IsSTS reports whether an action belongs to STS, and not to IAM.
-func IsSTS(action string) bool {
-	return strings.HasPrefix(action, "AssumeRole") || action == "GetCallerIdentity" || action == "GetSessionToken"
-}
-
 // Blank stands for a parameter that is sent although it is empty.
 const Blank = "\x00"
 
-// Call performs an action. params alternates names and values, and omits those that are empty. A refusal is an [*Error].
-func (c *Client) Call(ctx context.Context, action string, params ...string) (*Result, error) {
+// Call performs an action. params alternates names and values, and omits those that are empty. A refusal is an [*iamapi.Error].
+func (c *Client) Call(ctx context.Context, action string, params ...string) (*iamapi.Result, error) {
 	form, service := url.Values{"Action": {action}, "Version": {"2010-05-08"}}, "iam"
-	if IsSTS(action) {
+	if iamapi.IsSTS(action) {
 		form["Version"], service = []string{"2011-06-15"}, "sts"
 	} else {
 		params = append([]string{"Account", c.Account}, params...)
@@ -82,15 +78,15 @@ func (c *Client) Call(ctx context.Context, action string, params ...string) (*Re
 	return decode(resp.StatusCode, text)
 }
 
-func decode(status int, text []byte) (*Result, error) {
+func decode(status int, text []byte) (*iamapi.Result, error) {
 	if status != http.StatusOK {
-		e := &Error{Status: status}
+		e := &iamapi.Error{Status: status}
 		_ = xml.Unmarshal(text, e) // another server may have responded
 		e.Code, e.Message = cmp.Or(e.Code, http.StatusText(status)), cmp.Or(e.Message, "The endpoint does not serve IAM or STS.")
 		return nil, e
 	}
 	var doc struct {
-		Result           Result `xml:",any"`
+		Result           iamapi.Result `xml:",any"`
 		ResponseMetadata *struct{}
 	}
 	if err := xml.Unmarshal(text, &doc); err != nil || doc.ResponseMetadata == nil {
@@ -100,7 +96,7 @@ func decode(status int, text []byte) (*Result, error) {
 }
 
 // Pages calls a List action, and page with each page of its result.
-func (c *Client) Pages(ctx context.Context, action string, page func(*Result), params ...string) error {
+func (c *Client) Pages(ctx context.Context, action string, page func(*iamapi.Result), params ...string) error {
 	for marker := ""; ; {
 		r, err := c.Call(ctx, action, append([]string{"Marker", marker}, params...)...)
 		if err != nil {
@@ -122,26 +118,17 @@ func (c *Client) Operate(ctx context.Context, out any, action string, params ...
 	return err
 }
 
-// HasCode reports whether err is a refusal with a code.
-func HasCode(err error, code string) bool {
-	e, ok := errors.AsType[*Error](err)
-	return ok && e.Code == code
-}
-
-// BucketsPolicyName is the name of the inline policy in which AddUser stores NewUser.Buckets.
-const BucketsPolicyName = "buckets"
-
 // NewUser describes a user with its rights and its first key.
 type NewUser struct {
 	Name     string
-	Policies []string // as PolicyARN takes them
-	Buckets  []string // as BucketsPolicy takes them
+	Policies []string // as iamapi.PolicyARN takes them
+	Buckets  []string // as iamapi.BucketsPolicy takes them
 	ReadOnly bool     // applies to Buckets
 	Expires  string   // when the key does, in RFC 3339; may be empty
 }
 
 // AddUser creates a user with its policies and a key. If a step fails, it tries to delete the user again.
-func (c *Client) AddUser(ctx context.Context, u NewUser) (*AccessKey, error) {
+func (c *Client) AddUser(ctx context.Context, u NewUser) (*iamapi.AccessKey, error) {
 	r, err := c.Call(ctx, "CreateUser", "UserName", u.Name)
 	if err != nil {
 		return nil, err
@@ -152,10 +139,10 @@ func (c *Client) AddUser(ctx context.Context, u NewUser) (*AccessKey, error) {
 		}
 	}
 	for _, name := range u.Policies {
-		step("AttachUserPolicy", "PolicyArn", PolicyARN(name))
+		step("AttachUserPolicy", "PolicyArn", iamapi.PolicyARN(name))
 	}
 	if len(u.Buckets) > 0 {
-		step("PutUserPolicy", "PolicyName", BucketsPolicyName, "PolicyDocument", string(BucketsPolicy(u.Buckets, u.ReadOnly)))
+		step("PutUserPolicy", "PolicyName", iamapi.BucketsPolicyName, "PolicyDocument", string(iamapi.BucketsPolicy(u.Buckets, u.ReadOnly)))
 	}
 	if step("CreateAccessKey", "Expiration", u.Expires); err == nil {
 		return r.AccessKey, nil
