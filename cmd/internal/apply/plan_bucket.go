@@ -177,22 +177,47 @@ func (t bucketTask) set(s setting) {
 	t.step(action, label, t.put(s.subresource, text)).show(s.value(t.have), s.value(t.want))
 }
 
-// checkTargets refuses rules whose targets the account will lack. Only an administrator of the cluster can know that in advance.
+// checkTargets refuses rules that name a target which the account will not have once the plan has run.
 func (t bucketTask) checkTargets() {
-	check := func(line int, isStore bool, names ...string) {
-		if t.managesTargets() && !slices.ContainsFunc(names, func(name string) bool {
-			target := t.targets[fold(name)].value
-			return target != nil && target.isStore == isStore && slices.ContainsFunc(target.Accounts, func(a string) bool { return a == "*" || t.accountName(a) == t.who.Account })
-		}) {
-			t.add(line, "the account %s has no target %.64q for %s; add it to the section targets", t.who.Account, names[len(names)-1], cmp.Or(when(isStore, "replication"), "events"))
+	if !t.managesTargets() { // only an administrator of the cluster can list the targets
+		return
+	}
+	const missing = "the account %s has no target %.64q for %s; add it to the section targets"
+	for i, r := range t.want.Notifications {
+		names := notification.TargetNames(r.arn("")) // an ARN of MinIO can stand for two
+		if !slices.ContainsFunc(names, t.hasEventTarget) {
+			t.add(t.want.at("notifications", i), missing, t.who.Account, names[len(names)-1], "events")
 		}
 	}
-	for i, r := range t.want.Notifications {
-		check(t.want.at("notifications", i), false, notification.TargetNames(r.arn(""))...)
-	}
 	for i, r := range t.want.Replication {
-		check(t.want.at("replication", i), true, r.Target)
+		if !t.hasReplicationTarget(r.Target) {
+			t.add(t.want.at("replication", i), missing, t.who.Account, r.Target, "replication")
+		}
 	}
+}
+
+func (p *planner) hasEventTarget(name string) bool {
+	target := p.usableTarget(name)
+	return target != nil && !target.isStore
+}
+
+func (p *planner) hasReplicationTarget(name string) bool {
+	target := p.usableTarget(name)
+	return target != nil && target.isStore
+}
+
+// usableTarget returns a target as it is once the plan has run, or nil if it does not exist or the account may not use it.
+func (p *planner) usableTarget(name string) *Target {
+	target := p.targets[fold(name)].value
+	if target == nil {
+		return nil
+	}
+	for _, account := range target.Accounts {
+		if account == "*" || p.accountName(account) == p.who.Account {
+			return target
+		}
+	}
+	return nil
 }
 
 // planAccess plans the policy and the public access block, which can refuse it.

@@ -175,19 +175,30 @@ func shortPath(path string) string { return when(path != "/", path) }
 
 func policyARN(name string) string { return iamapi.ARN{Kind: "policy", Name: name}.String() }
 
+// readPolicies lists the account's own managed policies. It then reads the details of those in the file, or of all.
 func (r *reader) readPolicies(want *File, all bool) error {
 	r.have.Policies = section[Policy]{}
-	q := r.about()
-	q.pages("ListPolicies", func(page *iamapi.Result) {
+	addPage := func(page *iamapi.Result) {
 		for _, e := range page.Policies.All() {
 			r.have.Policies[e.PolicyName] = &Policy{Path: shortPath(e.Path), Description: e.Description}
 		}
-	}, "Scope", "Local")
-	return cmp.Or(q.err, readSection(r.have.Policies, want.Policies, all, func(name string, p, _ *Policy) error {
-		q := r.about("PolicyArn", policyARN(name))
-		p.Document, p.Tags = Document(cmp.Or(q.call("GetPolicyVersion").PolicyVersion, &iamapi.PolicyVersion{}).Document), q.tags("Policy")
-		return q.err
-	}))
+	}
+	list := r.about()
+	list.pages("ListPolicies", addPage, "Scope", "Local")
+	if list.err != nil {
+		return list.err
+	}
+	return readSection(r.have.Policies, want.Policies, all, r.readPolicyDetails)
+}
+
+// readPolicyDetails adds the document and the tags, which a listing omits, to a stored policy.
+func (r *reader) readPolicyDetails(name string, have, _ *Policy) error {
+	q := r.about("PolicyArn", policyARN(name))
+	if version := q.call("GetPolicyVersion").PolicyVersion; version != nil {
+		have.Document = Document(version.Document)
+	}
+	have.Tags = q.tags("Policy")
+	return q.err
 }
 
 func providerARN(issuer string) string {

@@ -168,28 +168,43 @@ type download struct {
 // admitWait limits the time for which a download delays the sender's heartbeats. Raft repeats the message.
 const admitWait = 500 * time.Millisecond
 
-// admitMessage returns nil once a message of the consensus may be stored: it is from a member, and the builders of its documents are here.
+// errStillFetching refuses a message whose builder files have not arrived within admitWait.
+var errStillFetching = errors.New("the agent is still fetching the builders")
+
+// admitMessage returns nil if a Raft message may be stored. Its sender must be a member, and this agent must have the
+// builder files that its documents name. Missing files are downloaded from the sender.
 func (a *Agent) admitMessage(ctx context.Context, from uint64, documents [][]byte) error {
-	d := download{from: a.peers.newest().Member(from), done: make(chan error, 1)}
-	if d.from == nil {
+	sender := a.peers.newest().Member(from)
+	if sender == nil {
 		return fmt.Errorf("node %x is not a member, as far as this agent knows", from)
 	}
+	var missing []string
 	for _, text := range documents {
-		d.hashes = append(d.hashes, a.builders.missing(cluster.BuilderHashes(text)...)...)
+		hashes := cluster.BuilderHashes(text)
+		missing = append(missing, a.builders.missing(hashes...)...)
 	}
-	if len(d.hashes) == 0 {
+	if len(missing) == 0 {
 		return nil
 	}
+	return a.awaitDownload(ctx, sender, missing)
+}
+
+// awaitDownload asks fetchBuilders for some files, and waits for them for at most admitWait.
+// A download that has begun continues after that.
+func (a *Agent) awaitDownload(ctx context.Context, from *cluster.Node, hashes []string) error {
 	ctx, cancel := context.WithTimeout(ctx, admitWait)
 	defer cancel()
-	for queue := a.downloads; ; queue = nil {
-		select {
-		case queue <- d:
-		case err := <-d.done:
-			return err
-		case <-ctx.Done():
-			return errors.New("the agent is still fetching the builders")
-		}
+	d := download{from: from, hashes: hashes, done: make(chan error, 1)}
+	select {
+	case a.downloads <- d:
+	case <-ctx.Done(): // an earlier download is still running
+		return errStillFetching
+	}
+	select {
+	case err := <-d.done:
+		return err
+	case <-ctx.Done():
+		return errStillFetching
 	}
 }
 

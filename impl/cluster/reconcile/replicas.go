@@ -58,13 +58,20 @@ func (r *ringState) soleVoter(p placement) (id int, ok bool) {
 	return p.first, r.strong && grows && p.hasFirst
 }
 
-// accountsFirst leaves out the rings that are to get their second replica, until the account ring has it. With two replicas, a proxy needs
-// both to know that an account is new. That ring has no voters to spare it this, and should not stay so while the objects are copied.
+// accountsFirst returns the rings that may take a step now. No other ring gets its second replica before the account ring.
+//
+// While the account ring has two replicas, a proxy must reach both to learn that an account is new. The head start lets
+// that ring get its third replica without waiting for all objects to be copied.
 func accountsFirst(rings []*ringState) []*ringState {
-	begins := func(r *ringState) bool { return r.builder.Replicas() == 1 && r.lacksReplicas(r.builder) }
-	isAccounts := func(r *ringState) bool { return r.Name == string(health.Accounts) }
-	if !slices.ContainsFunc(rings, func(r *ringState) bool { return isAccounts(r) && begins(r) }) {
+	i := slices.IndexFunc(rings, func(r *ringState) bool { return r.Name == string(health.Accounts) })
+	if i < 0 || !rings[i].needsSecondReplica() {
 		return rings
 	}
-	return slices.DeleteFunc(rings, func(r *ringState) bool { return !isAccounts(r) && begins(r) })
+	accounts := rings[i]
+	return slices.DeleteFunc(rings, func(r *ringState) bool { return r != accounts && r.needsSecondReplica() })
+}
+
+// needsSecondReplica reports whether the ring has one replica, and the spec asks for more.
+func (r *ringState) needsSecondReplica() bool {
+	return r.builder.Replicas() == 1 && r.lacksReplicas(r.builder)
 }
