@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"apus/cmd/internal/mc"
+	"apus/impl/s3/anonymous"
 	"apus/impl/web"
 )
 
@@ -54,7 +55,7 @@ func (b Bucket) validate() error {
 
 // policy returns the bucket policy for b.Anonymous.
 func (b Bucket) policy() []byte {
-	var p mc.Policy
+	var p anonymous.Policy
 	p.Grant(b.Name, "", b.Anonymous.reads(), b.Anonymous.writes())
 	return p.Encode()
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"apus/cmd/internal/mc"
+	"apus/impl/s3/anonymous"
 	"apus/impl/s3api"
 )
 
@@ -66,7 +66,7 @@ func (b *Bucket) checkAnonymous(e *FileError, name string) {
 	case b.has("policy"):
 		e.add(b.at("anonymous"), "anonymous stands for a policy, and the bucket has one; keep one of the two")
 	case reads || writes:
-		var p mc.Policy
+		var p anonymous.Policy
 		p.Grant(name, "", reads, writes)
 		b.Policy = Document(p.Encode())
 	case b.Anonymous != "none":

@@ -2,7 +2,6 @@ package mc
 
 import (
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 	"strings"
 
 	"apus/impl/lib/textfile"
+	"apus/impl/s3/anonymous"
 )
 
 func (s *session) makeBuckets(ctx context.Context, args []string) error {
@@ -70,61 +70,6 @@ func (t target) setVersioning(ctx context.Context, status string) error {
 	return err
 }
 
-// Policy is a bucket policy.
-type Policy struct {
-	Statement []map[string]any
-	Version   string
-}
-
-// Grant lets everyone read or write the keys with a prefix. It replaces an earlier grant for that prefix.
-func (p *Policy) Grant(bucket, prefix string, read, write bool) {
-	type object = map[string]any
-	id := "mc" + hex.EncodeToString([]byte(prefix)) + "x"
-	p.Version = "2012-10-17"
-	p.Statement = slices.DeleteFunc(p.Statement, func(s object) bool { return strings.HasPrefix(fmt.Sprint(s["Sid"]), id) })
-	allow := func(resource string, actions ...string) object {
-		s := object{"Effect": "Allow", "Principal": object{"AWS": []string{"*"}}, "Action": actions, "Resource": []string{"arn:aws:s3:::" + resource}}
-		if prefix != "" {
-			s["Sid"] = id + map[bool]string{true: "Bucket", false: "Objects"}[resource == bucket]
-		}
-		p.Statement = append(p.Statement, s)
-		return s
-	}
-	var onBucket, onObjects []string
-	if read {
-		onBucket, onObjects = append(onBucket, "s3:ListBucket"), append(onObjects, "s3:GetObject")
-	}
-	if write {
-		onObjects = append(onObjects, "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts")
-	}
-	switch {
-	case !read && !write:
-		return
-	case prefix == "" && write:
-		onBucket = append(onBucket, "s3:ListBucketMultipartUploads")
-		fallthrough
-	case prefix == "":
-		allow(bucket, append([]string{"s3:GetBucketLocation"}, onBucket...)...)
-	case read:
-		allow(bucket, onBucket...)["Condition"] = object{"StringLike": object{"s3:prefix": []string{prefix + "*"}}}
-	}
-	allow(bucket+"/"+prefix+"*", onObjects...)
-}
-
-// overlap returns a prefix for which the policy allows something, and that has keys in common with another.
-func (p *Policy) overlap(bucket, prefix string) (other string, found bool) {
-	for _, s := range p.Statement {
-		resources, _ := s["Resource"].([]any)
-		for _, r := range append(resources, s["Resource"]) {
-			other, ok := strings.CutPrefix(fmt.Sprint(r), "arn:aws:s3:::"+bucket+"/")
-			if other = strings.TrimSuffix(other, "*"); ok && s["Effect"] == "Allow" && (strings.HasPrefix(other, prefix) || strings.HasPrefix(prefix, other)) {
-				return other, true
-			}
-		}
-	}
-	return "", false
-}
-
 // setAnonymous replaces the policy of a bucket, or the part of it for one prefix.
 func (s *session) setAnonymous(ctx context.Context, args []string) error {
 	access := args[0]
@@ -135,7 +80,7 @@ func (s *session) setAnonymous(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	var p Policy
+	var p anonymous.Policy
 	bucket, prefix := t.at(""), strings.TrimSuffix(t.key, "*")
 	if strings.ContainsAny(prefix, "*?$") {
 		return usagef("the prefix %q has *, ? or $, which would match other keys in a policy; choose another", prefix)
@@ -150,7 +95,7 @@ func (s *session) setAnonymous(ctx context.Context, args []string) error {
 	}
 	read, write := access == "download" || access == "public", access == "upload" || access == "public"
 	p.Grant(t.bucket, prefix, read, write)
-	if open, ok := p.overlap(t.bucket, prefix); ok && !read && !write {
+	if open, ok := p.Overlap(t.bucket, prefix); ok && !read && !write {
 		return fmt.Errorf("%s would stay open through the access to %s; set that to none", t, t.at(open))
 	} else if len(p.Statement) == 0 {
 		_, err = bucket.call(ctx, request{method: http.MethodDelete, subresource: "policy"}, nil)
@@ -197,10 +142,4 @@ func (s *session) showBucketPolicy(ctx context.Context, args []string) error {
 		s.show(fields{"bucket": args[0], "anonymous": json.RawMessage(text)}, "%s", text)
 	}
 	return err
-}
-
-// Encode returns the policy in JSON.
-func (p *Policy) Encode() []byte {
-	text, _ := json.Marshal(p) // it holds only values that JSON has
-	return text
 }
