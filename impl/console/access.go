@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"apus/impl/s3/accesspolicy"
+	"apus/impl/s3/bucketconfig"
+	"apus/impl/s3/grants"
 	"apus/impl/swift/acl"
 	"apus/impl/web"
 )
@@ -28,18 +30,10 @@ type access struct {
 
 func (a *access) say(sentence string) { a.Readers = append(a.Readers, sentence) }
 
-type publicAccessBlock struct{ BlockPublicAcls, IgnorePublicAcls, BlockPublicPolicy, RestrictPublicBuckets bool }
-
 // readAccess describes the bucket in the parameters. swift is nil if the user cannot use that API.
 func (v *visit) readAccess(swift swiftClient) (a access) {
-	var block publicAccessBlock
-	var list struct {
-		Grants []struct {
-			URI        string `xml:"Grantee>URI"`
-			ID         string `xml:"Grantee>ID"`
-			Permission string
-		} `xml:"AccessControlList>Grant"`
-	}
+	var block bucketconfig.PublicAccessBlock
+	var list grants.Document
 	if a.AccessProblem = cmp.Or(v.setting("policy", &a.Policy), v.setting("acl", &list)); a.AccessProblem != nil {
 		return a
 	}
@@ -50,8 +44,11 @@ func (v *visit) readAccess(swift swiftClient) (a access) {
 	}
 	publicACL, seen := a.addSwiftACLs(swift, v.param("bucket"), v.who.Owner)
 	for _, g := range list.Grants {
-		if publicACL = publicACL || g.URI != ""; g.URI != "" || v.s3ACL {
-			a.say(cmp.Or(g.ID, "The group "+path.Base(g.URI)) + " has the permission " + g.Permission + ", by its ACL.")
+		isGroup := g.Grantee.URI != ""
+		publicACL = publicACL || isGroup
+		if isGroup || v.s3ACL {
+			who := cmp.Or(g.Grantee.ID, "The group "+path.Base(g.Grantee.URI))
+			a.say(who + " has the permission " + string(g.Permission) + ", by its ACL.")
 		}
 	}
 	if v.s3ACL {
@@ -265,10 +262,10 @@ func (v *visit) setPublic() (*web.Response, error) {
 	if public || err != nil {
 		return v.saved(err, "The bucket policy now allows anyone to read the objects, but not to list them.")
 	}
-	var block publicAccessBlock
+	var block bucketconfig.PublicAccessBlock
 	if err = v.setting("publicAccessBlock", &block); err == nil {
 		block.BlockPublicAcls, block.IgnorePublicAcls = true, true
-		err = v.putSetting("publicAccessBlock", "PublicAccessBlockConfiguration", block)
+		err = v.putSetting("publicAccessBlock", block)
 	}
 	return v.saved(err, "The bucket is private.")
 }

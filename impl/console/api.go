@@ -198,15 +198,14 @@ func (v *visit) setting(subresource string, doc any) error {
 }
 
 // put replaces a setting of the subject with the XML of doc.
-func (v *visit) put(subresource, root string, doc any) error {
-	var text strings.Builder
-	e := xml.NewEncoder(&text)
-	if err := e.EncodeElement(doc, xml.StartElement{Name: xml.Name{Local: root}}); err != nil {
+func (v *visit) put(subresource string, doc any) error {
+	text, err := xml.Marshal(doc)
+	if err != nil {
 		return err
 	}
 	r := v.subject(http.MethodPut, subresource)
-	r.document = text.String()
-	_, err := v.s3(r, nil)
+	r.document = string(text)
+	_, err = v.s3(r, nil)
 	return err
 }
 

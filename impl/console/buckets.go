@@ -11,6 +11,7 @@ import (
 	"apus/impl/lib/panics"
 	"apus/impl/middleware/containerquotas"
 	"apus/impl/multipart"
+	"apus/impl/s3/bucketconfig"
 	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
@@ -110,7 +111,7 @@ func (v *visit) createBucket() (*web.Response, error) {
 	}
 	text := "The bucket " + name + " has been created."
 	if v.param("versioning") != "" && v.param("lock") == "" { // Object Lock includes it
-		if err := v.put("versioning", "VersioningConfiguration", versioning{"Enabled"}); err != nil {
+		if err := v.put("versioning", bucketconfig.Versioning{Status: "Enabled"}); err != nil {
 			text = "The bucket has been created, but without versioning: " + describe(err).Message
 		}
 	}

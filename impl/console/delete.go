@@ -11,6 +11,7 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/lib/panics"
+	"apus/impl/s3/bucketconfig"
 	"apus/impl/s3/iamapi"
 	"apus/impl/web"
 )
@@ -122,7 +123,7 @@ func (v *visit) emptyBucket() (*web.Response, error) {
 // deleteAll reports whether it has run out of time. It deletes the current delete marker of a key last, so that an object
 // whose version is locked does not appear again.
 func (d *deletion) deleteAll() (more bool, err error) {
-	var settings versioning
+	var settings bucketconfig.Versioning
 	if d.setting("versioning", &settings) == nil && settings.Status == "" { // a version ID would need other rights, and escape a Deny of DeleteObject
 		return d.deletePrefix("")
 	}

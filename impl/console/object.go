@@ -15,15 +15,12 @@ import (
 	"unicode/utf8"
 
 	"apus/impl/daemon"
+	"apus/impl/s3/bucketconfig"
+	"apus/impl/s3/lock"
+	"apus/impl/s3/tags"
 	"apus/impl/swift"
 	"apus/impl/web"
 )
-
-type tag struct{ Key, Value string }
-
-type tagging struct {
-	Tags []tag `xml:"TagSet>Tag"`
-}
 
 type objectData struct {
 	Bucket, Key, Version string
@@ -33,11 +30,11 @@ type objectData struct {
 	Size        int64
 	Type, ETag  string
 	Modified    time.Time
-	Metadata    []tag
+	Metadata    []tags.Tag
 	Preview     string // "image", "audio", "video", "text" or ""
 	Text        string
 	Truncated   bool
-	Tags        []tag
+	Tags        tags.List
 	TagsProblem error
 	Versions    []entry
 	Older       string // the address of the next page of versions
@@ -81,11 +78,11 @@ func (v *visit) objectPage() (*web.Response, error) {
 		return nil, err
 	}
 	d.describe(h)
-	var tags tagging
-	_, d.TagsProblem = v.s3(v.subject(http.MethodGet, "tagging"), &tags)
-	var lock struct{ ObjectLockEnabled string }
-	_ = v.setting("object-lock", &lock) // the object's own headers show a lock too
-	d.Tags, d.Lockable = tags.Tags, lock.ObjectLockEnabled != "" || d.Mode != "" || d.LegalHold
+	var tagging tags.Document
+	_, d.TagsProblem = v.s3(v.subject(http.MethodGet, "tagging"), &tagging)
+	var locking lock.Configuration
+	_ = v.setting("object-lock", &locking) // the object's own headers show a lock too
+	d.Tags, d.Lockable = tagging.Tags.Tags, locking.Enabled != "" || d.Mode != "" || d.LegalHold
 	if d.Preview == "" && d.Size > 0 {
 		v.readText(&d)
 	}
@@ -115,7 +112,7 @@ func (d *objectData) describe(h http.Header) {
 	d.Mode, d.LegalHold = h.Get("X-Amz-Object-Lock-Mode"), h.Get("X-Amz-Object-Lock-Legal-Hold") == "ON"
 	for _, header := range slices.Sorted(maps.Keys(h)) {
 		if name, ok := strings.CutPrefix(strings.ToLower(header), "x-amz-meta-"); ok {
-			d.Metadata = append(d.Metadata, tag{name, strings.Join(h[header], ",")})
+			d.Metadata = append(d.Metadata, tags.Tag{Key: name, Value: strings.Join(h[header], ",")})
 		}
 	}
 }
@@ -217,7 +214,7 @@ func (v *visit) restoreVersion() (*web.Response, error) {
 	if err := v.requireKey(); err != nil {
 		return nil, err
 	}
-	var settings versioning
+	var settings bucketconfig.Versioning
 	if _ = v.setting("versioning", &settings); settings.Status != "Enabled" { // the copy can then replace the null version
 		null := s3Request{method: http.MethodHead, bucket: v.param("bucket"), key: v.param("key"), query: []string{"versionId", "null"}}
 		if _, err := v.s3(null, nil); err == nil || describe(err).Status != http.StatusNotFound {
@@ -243,27 +240,25 @@ func (v *visit) deleteVersion() (*web.Response, error) {
 }
 
 // change replaces a setting of an object.
-func (v *visit) change(subresource, root string, doc any, text string) (*web.Response, error) {
+func (v *visit) change(subresource string, doc any, text string) (*web.Response, error) {
 	if err := v.requireKey(); err != nil {
 		return nil, err
 	}
-	return v.done(v.put(subresource, root, doc), v.objectLink(v.param("version")), text)
+	return v.done(v.put(subresource, doc), v.objectLink(v.param("version")), text)
 }
 
 func (v *visit) setTags() (*web.Response, error) {
-	var doc struct {
-		TagSet struct{ Tag []tag }
-	}
+	var list tags.List
 	for i, key := range v.params["tag"] {
 		if values := v.params["value"]; key != "" && i < len(values) {
-			doc.TagSet.Tag = append(doc.TagSet.Tag, tag{key, values[i]})
+			list = append(list, tags.Tag{Key: key, Value: values[i]})
 		}
 	}
-	return v.change("tagging", "Tagging", doc, "The tags have been saved.")
+	return v.change("tagging", list.Document(), "The tags have been saved.")
 }
 
 func (v *visit) setLegalHold() (*web.Response, error) {
-	return v.change("legal-hold", "LegalHold", struct{ Status string }{v.param("status")}, "The legal hold is "+strings.ToLower(v.param("status"))+".")
+	return v.change("legal-hold", lock.LegalHold{Status: v.param("status")}, "The legal hold is "+strings.ToLower(v.param("status"))+".")
 }
 
 func (v *visit) setRetention() (*web.Response, error) {
@@ -271,5 +266,5 @@ func (v *visit) setRetention() (*web.Response, error) {
 	if err != nil {
 		return nil, refusal(http.StatusBadRequest, "The retention needs a date, such as 2030-01-31.")
 	}
-	return v.change("retention", "Retention", struct{ Mode, RetainUntilDate string }{v.param("mode"), until.Format(time.RFC3339)}, "The retention has been set.")
+	return v.change("retention", lock.Retention{Mode: v.param("mode"), Until: until.Format(time.RFC3339)}, "The retention has been set.")
 }

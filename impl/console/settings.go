@@ -1,9 +1,7 @@
 package console
 
 import (
-	"cmp"
 	"crypto/rand"
-	"encoding/xml"
 	"fmt"
 	"net/http"
 	"slices"
@@ -11,40 +9,23 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"apus/impl/s3/bucketconfig"
 	"apus/impl/s3/iamapi"
+	"apus/impl/s3/lifecycle"
+	"apus/impl/s3/lock"
 	"apus/impl/web"
 )
 
-type versioning struct{ Status string }
-
-type days struct {
-	Days, NoncurrentDays, DaysAfterInitiation int    `xml:",omitempty"`
-	NewerNoncurrentVersions                   int    `xml:",omitempty"`
-	Date                                      string `xml:",omitempty"`
-}
-
-// rule is the part of a lifecycle rule that the console shows and writes.
-type rule struct {
-	ID, Status string
-	Prefix     string `xml:",omitempty"`
-	Filter     struct {
-		Prefix string `xml:",omitempty"`
-		And    *struct{ Prefix string }
-		Others []struct{} `xml:",any"`
-	}
-	Expiration, NoncurrentVersionExpiration, AbortIncompleteMultipartUpload *days
-}
+// rule is a lifecycle rule, with the methods that describe it on a page.
+type rule struct{ lifecycle.Rule }
 
 // Scope returns the keys that a rule applies to, in words.
 func (r rule) Scope() string {
-	prefix, text := cmp.Or(r.Prefix, r.Filter.Prefix), "All objects"
-	if r.Filter.And != nil {
-		prefix = r.Filter.And.Prefix
-	}
-	if prefix != "" {
+	conditions, text := lifecycle.Conditions(r.Filter, r.Prefix), "All objects"
+	if prefix := conditions.KeyPrefix(); prefix != "" {
 		text = "Keys that begin with " + prefix
 	}
-	if r.Filter.And != nil || r.Filter.Others != nil {
+	if len(conditions.Tags) > 0 || conditions.Larger != nil || conditions.Smaller != nil {
 		text += ", with further conditions"
 	}
 	return text
@@ -60,20 +41,15 @@ func (r rule) Effects() string {
 	} else if e != nil {
 		all = append(all, "remove lone delete markers")
 	}
-	if e := r.NoncurrentVersionExpiration; e != nil && e.NewerNoncurrentVersions > 0 {
-		all = append(all, fmt.Sprintf("delete all but %d old versions after %d days", e.NewerNoncurrentVersions, e.NoncurrentDays))
+	if e := r.Noncurrent; e != nil && e.Keep > 0 {
+		all = append(all, fmt.Sprintf("delete all but %d old versions after %d days", e.Keep, e.Days))
 	} else if e != nil {
-		all = append(all, fmt.Sprintf("delete old versions after %d days", e.NoncurrentDays))
+		all = append(all, fmt.Sprintf("delete old versions after %d days", e.Days))
 	}
-	if e := r.AbortIncompleteMultipartUpload; e != nil {
-		all = append(all, fmt.Sprintf("abort incomplete uploads after %d days", e.DaysAfterInitiation))
+	if e := r.Abort; e != nil {
+		all = append(all, fmt.Sprintf("abort incomplete uploads after %d days", e.Days))
 	}
 	return sentence(strings.Join(all, "; "))
-}
-
-// rawRule keeps a rule as it is while another is added or deleted.
-type rawRule struct {
-	Text string `xml:",innerxml"`
 }
 
 type settingsData struct {
@@ -81,9 +57,9 @@ type settingsData struct {
 	access
 	usage
 	IsOwner    bool
-	Versioning versioning
-	Lock       struct{ ObjectLockEnabled string }
-	Lifecycle  struct{ Rule []rule }
+	Versioning bucketconfig.Versioning
+	Lock       lock.Configuration
+	Lifecycle  []rule
 	// Each section shows why it is unavailable.
 	VersioningProblem, LifecycleProblem, UsageProblem error
 }
@@ -93,7 +69,11 @@ func (v *visit) settingsPage() (*web.Response, error) {
 	if d.VersioningProblem = v.setting("versioning", &d.Versioning); d.Bucket == "" || iamapi.HasCode(d.VersioningProblem, "NoSuchBucket") {
 		return nil, refusal(http.StatusNotFound, "The bucket does not exist.")
 	}
-	d.LifecycleProblem = v.setting("lifecycle", &d.Lifecycle)
+	var rules lifecycle.Rules
+	d.LifecycleProblem = v.setting("lifecycle", &rules)
+	for _, r := range rules.List {
+		d.Lifecycle = append(d.Lifecycle, rule{r})
+	}
 	_ = v.setting("object-lock", &d.Lock) // it is only mentioned
 	swift, err := v.swift()
 	if d.UsageProblem = err; err == nil {
@@ -112,14 +92,15 @@ func (v *visit) saved(err error, text string) (*web.Response, error) {
 }
 
 // putSetting is put for a setting of the bucket.
-func (v *visit) putSetting(subresource, root string, doc any) error {
+func (v *visit) putSetting(subresource string, doc any) error {
 	v.params.Del("key")
 	v.params.Del("version")
-	return v.put(subresource, root, doc)
+	return v.put(subresource, doc)
 }
 
 func (v *visit) setVersioning() (*web.Response, error) {
-	return v.saved(v.putSetting("versioning", "VersioningConfiguration", versioning{v.param("status")}), "Versioning is "+strings.ToLower(v.param("status"))+".")
+	err := v.putSetting("versioning", bucketconfig.Versioning{Status: v.param("status")})
+	return v.saved(err, "Versioning is "+strings.ToLower(v.param("status"))+".")
 }
 
 func (v *visit) setQuota() (*web.Response, error) {
@@ -140,51 +121,42 @@ func (v *visit) setQuota() (*web.Response, error) {
 }
 
 func (v *visit) addRule() (*web.Response, error) {
-	r := rule{ID: "console-" + strings.ToLower(rand.Text()[:8]), Status: "Enabled"}
-	r.Filter.Prefix = v.param("prefix")
+	prefix := v.param("prefix")
+	r := lifecycle.Rule{
+		ID: "console-" + strings.ToLower(rand.Text()[:8]), Status: "Enabled", Filter: lifecycle.NewFilter(prefix, nil, nil, nil),
+	}
 	n, err := strconv.Atoi(v.param("days"))
 	switch what := v.param("what"); {
-	case !utf8.ValidString(r.Filter.Prefix) || strings.ContainsFunc(r.Filter.Prefix, func(c rune) bool { return c < ' ' || c == 0xfffe || c == 0xffff }):
+	case !utf8.ValidString(prefix) || strings.ContainsFunc(prefix, func(c rune) bool { return c < ' ' || c == 0xfffe || c == 0xffff }):
 		return nil, refusal(http.StatusBadRequest, "The prefix of a rule cannot have control characters.")
 	case err != nil || n < 1:
 		return nil, refusal(http.StatusBadRequest, "The number of days must be at least 1.")
 	case what == "objects":
-		r.Expiration = &days{Days: n}
+		r.Expiration = &lifecycle.Expiration{Days: n}
 	case what == "versions":
-		r.NoncurrentVersionExpiration = &days{NoncurrentDays: n}
+		r.Noncurrent = &lifecycle.Noncurrent{Days: n}
 	default:
-		r.AbortIncompleteMultipartUpload = &days{DaysAfterInitiation: n}
+		r.Abort = &lifecycle.Abort{Days: n}
 	}
-	return v.changeRules("The rule has been added.", func(rules []any, _ []rule) []any { return append(rules, r) })
+	return v.changeRules("The rule has been added.", func(rules []lifecycle.Rule) []lifecycle.Rule { return append(rules, r) })
 }
 
 func (v *visit) deleteRule() (*web.Response, error) {
-	return v.changeRules("The rule has been deleted.", func(rules []any, parsed []rule) []any {
-		if i := slices.IndexFunc(parsed, func(r rule) bool { return r.ID == v.param("id") }); i >= 0 {
-			return slices.Delete(rules, i, i+1)
-		}
-		return rules
+	return v.changeRules("The rule has been deleted.", func(rules []lifecycle.Rule) []lifecycle.Rule {
+		return slices.DeleteFunc(rules, func(r lifecycle.Rule) bool { return r.ID == v.param("id") })
 	})
 }
 
-func (v *visit) changeRules(text string, change func(rules []any, parsed []rule) []any) (*web.Response, error) {
-	var stored string
-	var raw struct{ Rule []rawRule }
-	var parsed struct{ Rule []rule }
-	if err := v.setting("lifecycle", &stored); err != nil {
+// changeRules replaces the bucket's lifecycle rules with the result of change, and then shows text.
+func (v *visit) changeRules(text string, change func([]lifecycle.Rule) []lifecycle.Rule) (*web.Response, error) {
+	var doc lifecycle.Rules
+	if err := v.setting("lifecycle", &doc); err != nil {
 		return nil, err
-	} else if stored != "" {
-		if err := cmp.Or(xml.Unmarshal([]byte(stored), &raw), xml.Unmarshal([]byte(stored), &parsed)); err != nil {
-			return nil, err
-		}
 	}
-	var rules []any
-	for _, r := range raw.Rule {
-		rules = append(rules, r)
-	}
-	if rules = change(rules, parsed.Rule); len(rules) == 0 {
+	doc.List = change(doc.List)
+	if len(doc.List) == 0 {
 		_, err := v.s3(s3Request{method: http.MethodDelete, bucket: v.param("bucket"), subresource: "lifecycle"}, nil)
 		return v.saved(err, text)
 	}
-	return v.saved(v.putSetting("lifecycle", "LifecycleConfiguration", struct{ Rule []any }{rules}), text)
+	return v.saved(v.putSetting("lifecycle", doc), text)
 }

@@ -3,7 +3,6 @@ package s3api
 import (
 	"cmp"
 	"crypto/rand"
-	"encoding/xml"
 	"net/http"
 	"slices"
 	"strings"
@@ -33,26 +32,6 @@ type notificationHandler struct {
 	auth   *authorizer
 }
 
-type notificationConfiguration struct {
-	XMLName   xml.Name      `xml:"http://s3.amazonaws.com/doc/2006-03-01/ NotificationConfiguration"`
-	Topics    []ruleElement `xml:"TopicConfiguration"`
-	Queues    []ruleElement `xml:"QueueConfiguration"`
-	Functions []ruleElement `xml:"CloudFunctionConfiguration"`
-}
-
-type ruleElement struct {
-	ID                          string   `xml:"Id"`
-	Topic, Queue, CloudFunction string   `xml:",omitempty"`
-	Events                      []string `xml:"Event"`
-	Filter                      *filterElement
-}
-
-type filterElement struct {
-	Rules []filterRule `xml:"S3Key>FilterRule"`
-}
-
-type filterRule struct{ Name, Value string }
-
 func (h *notificationHandler) getBucketNotification() (*web.Response, error) {
 	if err := h.auth.requireBucketAdmin(); err != nil {
 		return nil, err
@@ -65,27 +44,11 @@ func (h *notificationHandler) getBucketNotification() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	var doc notificationConfiguration
-	for _, r := range rules {
-		e := ruleElement{ID: r.ID, Events: r.Events}
-		names := [...]string{"Prefix", "Suffix"}
-		if r.IsMinIO() {
-			names = [...]string{"prefix", "suffix"}
-		}
-		if filters := slices.DeleteFunc([]filterRule{{names[0], r.Prefix}, {names[1], r.Suffix}}, func(f filterRule) bool { return f.Value == "" }); len(filters) > 0 {
-			e.Filter = &filterElement{filters}
-		}
-		list, arn := &doc.Queues, &e.Queue
-		switch r.Kind {
-		case "Topic":
-			list, arn = &doc.Topics, &e.Topic
-		case "CloudFunction":
-			list, arn = &doc.Functions, &e.CloudFunction
-		}
-		*arn = r.ARN
-		*list = append(*list, e)
-	}
-	return xmlResponse(doc)
+	kinds := []string{notification.Topic, notification.Queue, notification.CloudFunction} // in Amazon's order
+	slices.SortStableFunc(rules, func(a, b notification.Rule) int {
+		return cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind))
+	})
+	return xmlResponse(notification.Document{Rules: rules})
 }
 
 func (h *notificationHandler) putBucketNotification() (*web.Response, error) {

@@ -1,7 +1,6 @@
 package s3api
 
 import (
-	"encoding/xml"
 	"errors"
 	"net/http"
 	"net/url"
@@ -235,11 +234,6 @@ func lockError(err error) error {
 	return s3err.AccessDenied.WithMessage("Access Denied because object protected by object lock.")
 }
 
-type legalHold struct {
-	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ LegalHold"`
-	Status  string   `xml:"Status"`
-}
-
 func (h *lockHandler) getObjectLegalHold() (*web.Response, error) {
 	header, err := h.lockState()
 	if err != nil {
@@ -248,7 +242,7 @@ func (h *lockHandler) getObjectLegalHold() (*web.Response, error) {
 	if header.Get(holdMeta) == "" {
 		return nil, s3err.NoSuchObjectLockConfiguration.New("Key", h.call.key)
 	}
-	return xmlResponse(legalHold{Status: header.Get(holdMeta)})
+	return xmlResponse(lock.LegalHold{Status: header.Get(holdMeta)})
 }
 
 func (h *lockHandler) putObjectLegalHold() (*web.Response, error) {

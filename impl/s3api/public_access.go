@@ -2,7 +2,6 @@ package s3api
 
 import (
 	"context"
-	"encoding/xml"
 	"maps"
 	"net/http"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"apus/impl/access"
 	"apus/impl/client/info"
+	"apus/impl/s3/bucketconfig"
 	"apus/impl/s3/document"
 	"apus/impl/s3/grants"
 	"apus/impl/s3/s3err"
@@ -41,16 +41,6 @@ func publicAccessFlags() []string {
 	return []string{blockACLs, ignoreACLs, blockPolicy, restrictPolicy}
 }
 
-type publicAccessBlock struct {
-	XMLName  xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ PublicAccessBlockConfiguration"`
-	Switches []publicSwitch
-}
-
-type publicSwitch struct {
-	XMLName xml.Name
-	On      bool `xml:",chardata"`
-}
-
 // publicAccessHandler serves the public access block operations.
 type publicAccessHandler struct {
 	call   *call
@@ -67,11 +57,12 @@ func (h *publicAccessHandler) getPublicAccessBlock() (*web.Response, error) {
 	if text == "" {
 		return nil, s3err.NoSuchPublicAccessBlock.New("BucketName", h.call.bucket)
 	}
-	doc := publicAccessBlock{}
-	for _, name := range publicAccessFlags() {
-		doc.Switches = append(doc.Switches, publicSwitch{xml.Name{Space: namespace, Local: name}, flagEnabled(text, name)})
-	}
-	return xmlResponse(doc)
+	return xmlResponse(bucketconfig.PublicAccessBlock{
+		BlockPublicAcls:       flagEnabled(text, blockACLs),
+		IgnorePublicAcls:      flagEnabled(text, ignoreACLs),
+		BlockPublicPolicy:     flagEnabled(text, blockPolicy),
+		RestrictPublicBuckets: flagEnabled(text, restrictPolicy),
+	})
 }
 
 func flagEnabled(text, name string) bool { return slices.Contains(strings.Fields(text), name) }

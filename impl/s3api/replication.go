@@ -54,7 +54,7 @@ func (h *replicationHandler) getBucketReplication() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return xmlResponse(replicationDocument(rules))
+	return xmlResponse(rules.Document())
 }
 
 func (h *replicationHandler) deleteBucketReplication() (*web.Response, error) {

@@ -3,7 +3,6 @@ package s3api
 import (
 	"cmp"
 	"crypto/rand"
-	"encoding/xml"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,67 +13,13 @@ import (
 	"apus/impl/s3/tags"
 )
 
-// This file converts a replication configuration from and to XML.
+// This file parses the XML of a replication configuration.
 
 const (
 	maxRuleID = 255
 	// maxDestinations limits those of a bucket, because each write stores a row for each.
 	maxDestinations = 10
 )
-
-type replicationConfiguration struct {
-	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ReplicationConfiguration"`
-	Role    string
-	Rules   []replicationRule `xml:"Rule"`
-}
-
-type replicationRule struct {
-	ID                        string
-	Priority                  *int
-	Prefix                    *string
-	Filter                    *replicationFilter
-	Status                    string
-	SourceSelectionCriteria   *struct{ ReplicaModifications statusElement }
-	ExistingObjectReplication *statusElement
-	Bucket                    string `xml:"Destination>Bucket"`
-	DeleteMarkerReplication   *statusElement
-}
-
-type replicationFilter struct {
-	Prefix *string
-	Tags   tags.List `xml:"Tag"`
-	And    *replicationFilter
-}
-
-type statusElement struct{ Status string }
-
-func statusOf(enabled bool) *statusElement {
-	return &statusElement{map[bool]string{true: "Enabled", false: "Disabled"}[enabled]}
-}
-
-func replicationDocument(c *replication.Config) replicationConfiguration {
-	doc := replicationConfiguration{Role: c.Role}
-	for _, r := range c.Rules {
-		e := replicationRule{ID: r.ID, Status: statusOf(!r.Disabled).Status, Bucket: r.ARN}
-		filter := &replicationFilter{Prefix: optionalElement(r.Prefix, r.Prefix != ""), Tags: tags.Decode(r.Tags)}
-		if len(filter.Tags) > 1 || len(filter.Tags) == 1 && r.Prefix != "" {
-			filter = &replicationFilter{And: filter}
-		}
-		if r.Legacy {
-			e.Prefix = &r.Prefix
-		} else {
-			e.Priority, e.Filter, e.DeleteMarkerReplication = &r.Priority, filter, statusOf(r.Markers)
-		}
-		if r.Existing {
-			e.ExistingObjectReplication = statusOf(true)
-		}
-		if r.Modifications {
-			e.SourceSelectionCriteria = &struct{ ReplicaModifications statusElement }{*statusOf(true)}
-		}
-		doc.Rules = append(doc.Rules, e)
-	}
-	return doc
-}
 
 // parseReplication parses a configuration. Its rules have no destinations yet.
 func parseReplication(text []byte) (*replication.Config, error) {

@@ -2,12 +2,12 @@ package s3api
 
 import (
 	"cmp"
-	"encoding/xml"
 	"net/http"
 	"net/url"
 	"strconv"
 
 	"apus/impl/config"
+	"apus/impl/s3/bucketconfig"
 	"apus/impl/s3/document"
 	"apus/impl/s3/replication"
 	"apus/impl/s3/s3err"
@@ -22,11 +22,6 @@ func (f *filter) supportsVersioning() bool { return f.capabilities()["object_ver
 // versionOf returns the id under which the version that a response describes is stored: a timestamp,
 // which the null version also has once it is archived, or "null" for a plain object.
 func versionOf(h http.Header) string { return cmp.Or(h.Get(versioning.StoredHeader), "null") }
-
-type versioningConfiguration struct {
-	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ VersioningConfiguration"`
-	Status  string   `xml:"Status,omitempty"`
-}
 
 // versioningHandler serves GetBucketVersioning and PutBucketVersioning. For other operations it
 // resolves the versionId parameter and finds delete markers.
@@ -49,7 +44,7 @@ func (h *versioningHandler) getBucketVersioning() (*web.Response, error) {
 	if source, ok := c.header[replication.ReplicaHeader]; ok && source[0] == replication.BucketID(c.bucket, have.PutTimestamp) {
 		return nil, s3err.InvalidRequest.WithMessage("The destination is the source bucket itself; check the address of the target.")
 	}
-	doc := versioningConfiguration{}
+	doc := bucketconfig.Versioning{}
 	if v := have.Sysmeta["versions-enabled"]; v != "" {
 		doc.Status = "Suspended"
 		if config.Truth(v) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/xml"
 	"net/http"
 	"slices"
 	"strconv"
@@ -115,8 +116,9 @@ func (t bucketTask) planVersioning() {
 	case status == suspended && len(t.have.Replication) > 0 && !t.manages("replication"):
 		t.add(t.want.at("versioning"), "the bucket %s has replication rules, which need versioning; remove them with replication: []", t.name)
 	default:
-		text := "<VersioningConfiguration><Status>" + strings.ToUpper(status[:1]) + status[1:] + "</Status></VersioningConfiguration>"
-		t.step(actionFor(t.have.Versioning != "", true), "versioning "+status, t.put("versioning", []byte(text)))
+		t.step(actionFor(t.have.Versioning != "", true), "versioning "+status, func(ctx context.Context) error {
+			return t.client.SetVersioning(ctx, strings.ToUpper(status[:1])+status[1:])
+		})
 	}
 }
 
@@ -165,7 +167,7 @@ func (t bucketTask) set(s setting) {
 	text := s.encode(t.want, t.who.Account)
 	action := actionFor(s.encode(t.have, "") != nil, text != nil)
 	if text == nil && s.name == notificationsSetting.name { // S3 has no operation to delete them
-		text = []byte("<NotificationConfiguration/>")
+		text, _ = xml.Marshal(notification.Document{}) // plain data
 	}
 	label := s.name
 	if doc, err := accesspolicy.Parse(text, t.name); s.name == policySetting.name && err == nil && doc.Public() {

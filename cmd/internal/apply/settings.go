@@ -11,9 +11,12 @@ import (
 	"strings"
 	"time"
 
+	"apus/impl/s3/bucketconfig"
 	"apus/impl/s3/cors"
 	"apus/impl/s3/lifecycle"
 	"apus/impl/s3/lock"
+	"apus/impl/s3/notification"
+	"apus/impl/s3/replication"
 	"apus/impl/s3/tags"
 )
 
@@ -82,13 +85,25 @@ func (b *Bucket) parsePolicy(text []byte) error {
 }
 
 func (b *Bucket) blockDocument(string) any {
-	return unless(b.PublicAccessBlock == nil, struct {
-		XMLName xml.Name `xml:"PublicAccessBlockConfiguration"`
-		*PublicAccessBlock
-	}{PublicAccessBlock: b.PublicAccessBlock})
+	block := b.PublicAccessBlock
+	if block == nil {
+		return nil
+	}
+	return bucketconfig.PublicAccessBlock{
+		BlockPublicAcls: block.BlockPublicAcls, IgnorePublicAcls: block.IgnorePublicAcls,
+		BlockPublicPolicy: block.BlockPublicPolicy, RestrictPublicBuckets: block.RestrictPublicBuckets,
+	}
 }
 
-func (b *Bucket) parseBlock(text []byte) error { return xml.Unmarshal(text, &b.PublicAccessBlock) }
+func (b *Bucket) parseBlock(text []byte) error {
+	var doc bucketconfig.PublicAccessBlock
+	err := xml.Unmarshal(text, &doc)
+	b.PublicAccessBlock = &PublicAccessBlock{
+		BlockPublicAcls: doc.BlockPublicAcls, IgnorePublicAcls: doc.IgnorePublicAcls,
+		BlockPublicPolicy: doc.BlockPublicPolicy, RestrictPublicBuckets: doc.RestrictPublicBuckets,
+	}
+	return err
+}
 
 func (b *Bucket) lockDocument(string) any {
 	r := cmp.Or(b.Retention, &Retention{})
@@ -147,43 +162,14 @@ func (b *Bucket) parseCORS(text []byte) error {
 	return err
 }
 
-type status struct{ Status string }
-
-func statusOf(on bool) *status {
-	return &status{map[bool]string{true: "Enabled", false: "Disabled"}[on]}
-}
-
-func (s *status) isOn() bool { return s != nil && s.Status == "Enabled" }
-
-// newFilter returns the filter of a lifecycle or replication rule.
-func newFilter(prefix string, with map[string]string, larger, smaller *Size) *lifecycle.Filter {
-	f := &lifecycle.Filter{Tags: tagList(with), Larger: (*int64)(larger), Smaller: (*int64)(smaller)}
-	conditions := len(with)
-	if prefix != "" {
-		f.Prefix = &prefix
-	}
-	for _, has := range []bool{prefix != "", larger != nil, smaller != nil} {
-		if has {
-			conditions++
-		}
-	}
-	if conditions > 1 {
-		return &lifecycle.Filter{And: f}
-	}
-	return f
-}
-
-// conditionsOf is the inverse of newFilter. A rule in the legacy form has a prefix instead of a filter.
-func conditionsOf(f *lifecycle.Filter, legacyPrefix *string) (prefix string, _ *lifecycle.Filter) {
-	f = cmp.Or(f, &lifecycle.Filter{Prefix: legacyPrefix})
-	f = cmp.Or(f.And, f)
-	return *cmp.Or(f.Prefix, new("")), f
-}
-
 func (b *Bucket) lifecycleDocument(string) any {
 	var doc lifecycle.Rules
 	for _, r := range b.Lifecycle {
-		out := lifecycle.Rule{ID: r.ID, Status: statusOf(!r.Disabled).Status, Filter: newFilter(r.Prefix, r.Tags, r.LargerThan, r.SmallerThan)}
+		filter := lifecycle.NewFilter(r.Prefix, tagList(r.Tags), (*int64)(r.LargerThan), (*int64)(r.SmallerThan))
+		out := lifecycle.Rule{ID: r.ID, Status: "Enabled", Filter: filter}
+		if r.Disabled {
+			out.Status = "Disabled"
+		}
 		if x := (lifecycle.Expiration{Days: r.ExpireDays, Date: string(r.ExpireDate), Marker: r.ExpireDeleteMarkers}); x != (lifecycle.Expiration{}) {
 			out.Expiration = &x
 		}
@@ -202,10 +188,10 @@ func (b *Bucket) parseLifecycle(text []byte) error {
 	var doc lifecycle.Rules
 	err := xml.Unmarshal(text, &doc)
 	for _, r := range doc.List {
-		prefix, f := conditionsOf(r.Filter, r.Prefix)
+		f := lifecycle.Conditions(r.Filter, r.Prefix)
 		x, old := cmp.Or(r.Expiration, &lifecycle.Expiration{}), cmp.Or(r.Noncurrent, &lifecycle.Noncurrent{})
 		rule := LifecycleRule{
-			ID: r.ID, Disabled: r.Status != "Enabled", Prefix: prefix, Tags: tagMap(f.Tags), LargerThan: (*Size)(f.Larger), SmallerThan: (*Size)(f.Smaller),
+			ID: r.ID, Disabled: r.Status != "Enabled", Prefix: f.KeyPrefix(), Tags: tagMap(f.Tags), LargerThan: (*Size)(f.Larger), SmallerThan: (*Size)(f.Smaller),
 			ExpireDays: x.Days, ExpireDeleteMarkers: x.Marker, NoncurrentDays: old.Days, KeepNoncurrent: old.Keep, AbortUploadDays: cmp.Or(r.Abort, &lifecycle.Abort{}).Days,
 		}
 		if date, err := time.Parse(time.RFC3339, x.Date); err == nil {
@@ -215,21 +201,6 @@ func (b *Bucket) parseLifecycle(text []byte) error {
 	}
 	return err
 }
-
-type notificationDocument struct {
-	XMLName xml.Name              `xml:"NotificationConfiguration"`
-	Rules   []notificationElement `xml:",any"`
-}
-
-type notificationElement struct {
-	XMLName                     xml.Name
-	ID                          string       `xml:"Id"`
-	Queue, Topic, CloudFunction string       `xml:",omitempty"`
-	Events                      []string     `xml:"Event"`
-	Filters                     []filterRule `xml:"Filter>S3Key>FilterRule"`
-}
-
-type filterRule struct{ Name, Value string }
 
 // queueARN matches the ARNs for which the name of a target stands.
 var queueARN = regexp.MustCompile(`^arn:aws:sqs:[^:]*:[^:]*:([^:]+)$`)
@@ -250,51 +221,27 @@ func (r NotificationRule) arn(account string) string {
 
 // notificationDocument orders the rules by ID, because a store returns them by their kind.
 func (b *Bucket) notificationDocument(account string) any {
-	var doc notificationDocument
+	var doc notification.Document
 	for _, r := range b.Notifications {
-		e := notificationElement{ID: r.ID, Events: r.Events}
-		kind, arn := "Queue", &e.Queue
-		if strings.HasPrefix(r.Target, "arn:aws:sns:") {
-			kind, arn = "Topic", &e.Topic
-		} else if strings.HasPrefix(r.Target, "arn:aws:lambda:") {
-			kind, arn = "CloudFunction", &e.CloudFunction
-		}
-		e.XMLName.Local, *arn = kind+"Configuration", r.arn(account)
-		e.Filters = slices.DeleteFunc([]filterRule{{"prefix", r.Prefix}, {"suffix", r.Suffix}}, func(f filterRule) bool { return f.Value == "" })
-		doc.Rules = append(doc.Rules, e)
+		arn := r.arn(account)
+		doc.Rules = append(doc.Rules, notification.Rule{
+			ID: r.ID, Kind: notification.KindOf(arn), ARN: arn, Events: r.Events, Prefix: r.Prefix, Suffix: r.Suffix,
+		})
 	}
-	slices.SortStableFunc(doc.Rules, func(a, b notificationElement) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(doc.Rules, func(a, b notification.Rule) int { return strings.Compare(a.ID, b.ID) })
 	return unless(doc.Rules == nil, doc)
 }
 
 func (b *Bucket) parseNotifications(text []byte) error {
-	var doc notificationDocument
+	var doc notification.Document
 	err := xml.Unmarshal(text, &doc)
-	for _, e := range doc.Rules {
-		filters := map[string]string{}
-		for _, f := range e.Filters {
-			filters[strings.ToLower(f.Name)] = f.Value
-		}
-		b.Notifications = append(b.Notifications, NotificationRule{e.ID, shortTarget(e.Queue + e.Topic + e.CloudFunction), e.Events, filters["prefix"], filters["suffix"]})
+	for _, r := range doc.Rules {
+		b.Notifications = append(b.Notifications, NotificationRule{
+			ID: r.ID, Target: shortTarget(r.ARN), Events: r.Events, Prefix: r.Prefix, Suffix: r.Suffix,
+		})
 	}
 	slices.SortFunc(b.Notifications, func(a, b NotificationRule) int { return strings.Compare(a.ID, b.ID) })
 	return err
-}
-
-type replicationDocument struct {
-	XMLName xml.Name `xml:"ReplicationConfiguration"`
-	Role    string
-	Rules   []replicationElement `xml:"Rule"`
-}
-
-type replicationElement struct {
-	ID, Status                                         string
-	Priority                                           int
-	Prefix                                             *string
-	Filter                                             *lifecycle.Filter
-	Bucket                                             string `xml:"Destination>Bucket"`
-	DeleteMarkerReplication, ExistingObjectReplication *status
-	Modifications                                      *status `xml:"SourceSelectionCriteria>ReplicaModifications"`
 }
 
 // replicationDocument has Amazon's ARNs for the target of the first rule, and MinIO's for others.
@@ -303,34 +250,50 @@ func (b *Bucket) replicationDocument(account string) any {
 		return nil
 	}
 	first := b.Replication[0].Target
-	doc := replicationDocument{Role: "arn:aws:iam::" + account + ":role/" + first}
+	config := replication.Config{Role: "arn:aws:iam::" + account + ":role/" + first}
 	for _, r := range b.Replication {
 		arn := "arn:aws:s3:::" + r.Bucket
 		if r.Target != first {
 			arn = "arn:minio:replication::" + r.Target + ":" + r.Bucket
 		}
-		doc.Rules = append(doc.Rules, replicationElement{
-			ID: r.ID, Status: statusOf(!r.Disabled).Status, Priority: r.Priority, Filter: newFilter(r.Prefix, r.Tags, nil, nil), Bucket: arn,
-			DeleteMarkerReplication: statusOf(r.DeleteMarkers), ExistingObjectReplication: statusOf(r.ExistingObjects), Modifications: statusOf(r.ReplicaModifications),
-		})
+		selection := replication.Selection{
+			Disabled: r.Disabled, Prefix: r.Prefix, Tags: tagList(r.Tags).Encode(),
+			Markers: r.DeleteMarkers, Existing: r.ExistingObjects, Modifications: r.ReplicaModifications,
+		}
+		config.Rules = append(config.Rules, replication.Rule{ID: r.ID, Priority: r.Priority, ARN: arn, Selection: selection})
 	}
-	return doc
+	return config.Document()
 }
 
 func (b *Bucket) parseReplication(text []byte) error {
-	var doc replicationDocument
+	var doc replication.Document
 	err := xml.Unmarshal(text, &doc)
 	for _, e := range doc.Rules {
-		prefix, f := conditionsOf(e.Filter, e.Prefix)
-		arn := append(strings.Split(e.Bucket, ":"), make([]string, 6)...)
-		target := doc.Role[strings.LastIndexByte(doc.Role, '/')+1:]
-		if arn[1] == "minio" {
-			target = arn[4]
-		}
-		b.Replication = append(b.Replication, ReplicationRule{
-			ID: e.ID, Disabled: e.Status != "Enabled", Target: strings.ToLower(target), Bucket: arn[5], Priority: e.Priority, Prefix: prefix, Tags: tagMap(f.Tags),
-			DeleteMarkers: e.Filter == nil || e.DeleteMarkerReplication.isOn(), ExistingObjects: e.ExistingObjectReplication.isOn(), ReplicaModifications: e.Modifications.isOn(),
-		})
+		b.Replication = append(b.Replication, replicationRuleOf(e, doc.Role))
 	}
 	return err
+}
+
+// replicationRuleOf converts a stored rule. Its target is in the ARN of the role, unless the rule has an ARN of MinIO.
+func replicationRuleOf(e replication.RuleElement, role string) ReplicationRule {
+	arn := append(strings.Split(e.Bucket, ":"), make([]string, 6)...) // padded, in case it lacks fields
+	target := role[strings.LastIndexByte(role, '/')+1:]
+	if arn[1] == "minio" {
+		target = arn[4]
+	}
+	conditions := lifecycle.Conditions(e.Filter, e.Prefix)
+	isLegacy := e.Filter == nil
+	r := ReplicationRule{
+		ID: e.ID, Disabled: e.Status != "Enabled", Target: strings.ToLower(target), Bucket: arn[5],
+		Prefix: conditions.KeyPrefix(), Tags: tagMap(conditions.Tags),
+		DeleteMarkers:   isLegacy || e.DeleteMarkerReplication.IsOn(),
+		ExistingObjects: e.ExistingObjectReplication.IsOn(),
+	}
+	if e.Priority != nil {
+		r.Priority = *e.Priority
+	}
+	if e.SourceSelectionCriteria != nil {
+		r.ReplicaModifications = e.SourceSelectionCriteria.ReplicaModifications.IsOn()
+	}
+	return r
 }

@@ -88,6 +88,8 @@ func TestLifecycleRules(t *testing.T) {
 	assert.Equal(t, exported, c.run("ilm export m/one"))
 	c.input = `{"Rules": [{"ID": "a", "Status": "Enabled", "Filter": {"Prefx": "tmp/"}, "Expiration": {"Days": 1}}]}`
 	c.refuses(map[string]string{"ilm import m/one": `unknown field "Prefx"`})
+	c.input = `{"Rules": [{"ID": "a", "Status": "Enabled", "Expiration": {"Days": 1, "NewerNoncurrentVersions": 3}}]}`
+	c.refuses(map[string]string{"ilm import m/one": "a field of another action"})
 }
 
 func TestServiceAccounts(t *testing.T) {

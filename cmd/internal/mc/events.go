@@ -9,6 +9,9 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"apus/impl/s3/document"
+	"apus/impl/s3/notification"
 )
 
 // eventOptions are the flags of "mc event".
@@ -24,49 +27,17 @@ func (s *session) eventFlags(f *pflag.FlagSet) {
 	f.BoolVar(&s.event.force, "force", false, "")
 }
 
-// notifications is the notification configuration of a bucket.
-type notifications struct {
-	XMLName xml.Name `xml:"NotificationConfiguration"`
-	Rules   []rule   `xml:",any"`
-}
-
-// rule is a QueueConfiguration, a TopicConfiguration or a CloudFunctionConfiguration.
-type rule struct {
-	XMLName                     xml.Name
-	ID                          string       `xml:"Id,omitempty"`
-	Queue, Topic, CloudFunction string       `xml:",omitempty"`
-	Events                      []string     `xml:"Event"`
-	Filters                     []filterRule `xml:"Filter>S3Key>FilterRule"`
-}
-
-type filterRule struct{ Name, Value string }
-
-func (r rule) arn() string { return r.Queue + r.Topic + r.CloudFunction }
-
-func (r rule) filter(name string) string {
-	if i := slices.IndexFunc(r.Filters, func(f filterRule) bool { return strings.EqualFold(f.Name, name) }); i >= 0 {
-		return r.Filters[i].Value
-	}
-	return ""
-}
-
 const readEvents = "s3:ObjectAccessed:*"
 
 // eventTypes has the values of --event. apus has no events for those that are empty.
 var eventTypes = map[string]string{"put": "s3:ObjectCreated:*", "delete": "s3:ObjectRemoved:*", "get": readEvents, "replica": "", "ilm": "", "scanner": ""}
 
 // newRule returns the rule that the flags describe, and the values of --event for which apus sends nothing.
-func (o eventOptions) newRule(arn string) (r rule, unsent []string, err error) {
-	switch f := strings.Split(arn, ":"); {
-	case len(f) < 6 || f[0] != "arn":
+func (o eventOptions) newRule(arn string) (r notification.Rule, unsent []string, err error) {
+	if fields := strings.Split(arn, ":"); len(fields) < 6 || fields[0] != "arn" {
 		return r, nil, usagef("%q is not an ARN, such as arn:minio:sqs::ID:webhook", arn)
-	case f[2] == "sns":
-		r.XMLName.Local, r.Topic = "TopicConfiguration", arn
-	case f[2] == "lambda":
-		r.XMLName.Local, r.CloudFunction = "CloudFunctionConfiguration", arn
-	default:
-		r.XMLName.Local, r.Queue = "QueueConfiguration", arn
 	}
+	r = notification.Rule{Kind: notification.KindOf(arn), ARN: arn, Prefix: o.prefix, Suffix: o.suffix}
 	names := strings.Split(o.events, ",")
 	if o.events == "" {
 		names = []string{"put", "delete", "get"}
@@ -85,29 +56,25 @@ func (o eventOptions) newRule(arn string) (r rule, unsent []string, err error) {
 	if len(unsent) == len(names) {
 		return r, nil, usagef("--event %s selects nothing, because apus sends only the events put and delete", o.events)
 	}
-	r.Filters = slices.DeleteFunc([]filterRule{{"prefix", o.prefix}, {"suffix", o.suffix}}, func(f filterRule) bool { return f.Value == "" })
 	return r, unsent, nil
 }
 
 // readRules returns a bucket and its rules. As in MinIO's client, a key after the bucket is ignored.
-func (s *session) readRules(ctx context.Context, operand string) (target, []rule, error) {
+func (s *session) readRules(ctx context.Context, operand string) (target, []notification.Rule, error) {
 	t, err := s.bucket(ctx, operand)
 	if err != nil {
 		return t, nil, err
 	}
-	var n notifications
+	var n notification.Document
 	text, err := t.at("").call(ctx, request{method: http.MethodGet, subresource: "notification"}, nil)
 	if err == nil {
-		err = xml.Unmarshal(text, &n)
+		err = document.Unmarshal(text, &n)
 	}
 	return t.at(""), n.Rules, err
 }
 
-func (t target) writeRules(ctx context.Context, rules []rule) error {
-	for i := range rules {
-		rules[i].XMLName.Space = "" // like the root element
-	}
-	text, err := xml.Marshal(notifications{Rules: rules})
+func (t target) writeRules(ctx context.Context, rules []notification.Rule) error {
+	text, err := xml.Marshal(notification.Document{Rules: rules})
 	if err == nil {
 		_, err = t.call(ctx, request{method: http.MethodPut, subresource: "notification"}, text)
 	}
@@ -140,35 +107,38 @@ func (s *session) listEvents(ctx context.Context, args []string) error {
 	_, rules, err := s.readRules(ctx, args[0])
 	for _, r := range rules {
 		switch {
-		case len(args) > 1 && r.arn() != args[1]:
+		case len(args) > 1 && r.ARN != args[1]:
 		case s.json:
 			s.show(fields{
-				"status": "success", "id": r.ID, "arn": r.arn(), "event": r.Events, "prefix": r.filter("prefix"), "suffix": r.filter("suffix"),
+				"status": "success", "id": r.ID, "arn": r.ARN, "event": r.Events, "prefix": r.Prefix, "suffix": r.Suffix,
 			}, "")
 		default:
 			var filters []string
-			for _, f := range r.Filters {
-				filters = append(filters, fmt.Sprintf("%s=%q", strings.ToLower(f.Name), f.Value))
+			if r.Prefix != "" {
+				filters = append(filters, fmt.Sprintf("prefix=%q", r.Prefix))
 			}
-			s.show(nil, "%s   %s   Filter: %s", r.arn(), strings.Join(r.Events, ","), strings.Join(filters, " "))
+			if r.Suffix != "" {
+				filters = append(filters, fmt.Sprintf("suffix=%q", r.Suffix))
+			}
+			s.show(nil, "%s   %s   Filter: %s", r.ARN, strings.Join(r.Events, ","), strings.Join(filters, " "))
 		}
 	}
 	return err
 }
 
 // selectRules returns a test for the rules that "mc event remove" names: all, those of an ARN, or the one that the flags describe.
-func (o eventOptions) selectRules(arn string) (func(rule) bool, error) {
+func (o eventOptions) selectRules(arn string) (func(notification.Rule) bool, error) {
 	switch hasFilter := o.events+o.prefix+o.suffix != ""; {
 	case arn == "" && (hasFilter || !o.force):
 		return nil, usagef("name an ARN, or remove all rules of the bucket with only --force")
 	case !hasFilter:
-		return func(r rule) bool { return arn == "" || r.arn() == arn }, nil
+		return func(r notification.Rule) bool { return arn == "" || r.ARN == arn }, nil
 	}
 	want, _, err := o.newRule(arn)
-	return func(r rule) bool {
+	return func(r notification.Rule) bool {
 		sameEvents := slices.Equal(slices.Sorted(slices.Values(r.Events)), slices.Sorted(slices.Values(want.Events)))
-		sameKeys := r.filter("prefix") == o.prefix && r.filter("suffix") == o.suffix
-		return r.arn() == arn && sameEvents && sameKeys
+		sameKeys := r.Prefix == o.prefix && r.Suffix == o.suffix
+		return r.ARN == arn && sameEvents && sameKeys
 	}, err
 }
 

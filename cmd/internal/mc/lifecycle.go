@@ -14,36 +14,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"apus/impl/lib/textfile"
+	"apus/impl/s3/document"
+	"apus/impl/s3/lifecycle"
+	"apus/impl/s3/tags"
 )
-
-// lifecycleRules has the same names in the XML of S3 and in the JSON of "mc ilm import".
-type lifecycleRules struct {
-	XMLName xml.Name        `xml:"LifecycleConfiguration" json:"-"`
-	Rules   []lifecycleRule `xml:"Rule"`
-}
-
-type lifecycleRule struct {
-	ID, Status                                                              string
-	Prefix                                                                  string           `xml:",omitempty" json:",omitempty"`
-	Filter                                                                  *lifecycleFilter `json:",omitempty"`
-	Expiration, NoncurrentVersionExpiration, AbortIncompleteMultipartUpload *lifecycleAction `json:",omitempty"`
-}
-
-type lifecycleFilter struct {
-	Prefix                                    string           `xml:",omitempty" json:",omitempty"`
-	Tags                                      []tag            `xml:"Tag" json:",omitempty"`
-	OnlyTag                                   *tag             `xml:"-" json:"Tag,omitempty"` // in JSON, instead of Tags outside of And
-	ObjectSizeGreaterThan, ObjectSizeLessThan *int64           `json:",omitempty"`
-	And                                       *lifecycleFilter `json:",omitempty"`
-}
-
-type tag struct{ Key, Value string }
-
-type lifecycleAction struct {
-	Days, NoncurrentDays, NewerNoncurrentVersions, DaysAfterInitiation int    `xml:",omitempty" json:",omitempty"`
-	Date                                                               string `xml:",omitempty" json:",omitempty"`
-	ExpiredObjectDeleteMarker                                          bool   `xml:",omitempty" json:",omitempty"`
-}
 
 // ruleOptions are the flags of "mc ilm".
 type ruleOptions struct {
@@ -72,42 +46,45 @@ func (s *session) ruleFlags(f *pflag.FlagSet) {
 
 func (t target) readLifecycle(ctx context.Context) (doc lifecycleRules, err error) {
 	text, err := t.s3().Setting(ctx, "lifecycle")
-	if text != nil && err == nil {
-		err = xml.Unmarshal(text, &doc)
+	if err != nil || text == nil {
+		return doc, err
 	}
-	for _, r := range doc.Rules {
-		if f := r.Filter; f != nil && len(f.Tags) == 1 {
-			f.OnlyTag, f.Tags = &f.Tags[0], nil
-		}
+	var stored lifecycle.Rules
+	if err := document.Unmarshal(text, &stored); err != nil {
+		return doc, err
 	}
-	return doc, err
+	for _, r := range stored.List {
+		doc.Rules = append(doc.Rules, ruleFromS3(r))
+	}
+	return doc, nil
 }
 
 func (t target) writeLifecycle(ctx context.Context, doc lifecycleRules) error {
 	if len(doc.Rules) == 0 {
 		return t.s3().SetSetting(ctx, "lifecycle", nil)
 	}
-	for i, r := range doc.Rules {
-		if f := r.Filter; f != nil && f.OnlyTag != nil {
-			f.Tags = append(f.Tags, *f.OnlyTag)
-		} else if f == nil && r.Prefix == "" {
-			doc.Rules[i].Filter = &lifecycleFilter{}
+	var rules lifecycle.Rules
+	for _, r := range doc.Rules {
+		converted, err := r.toS3()
+		if err != nil {
+			return err
 		}
+		rules.List = append(rules.List, converted)
 	}
-	text, _ := xml.Marshal(doc) // plain data
+	text, _ := xml.Marshal(rules) // plain data
 	return t.s3().SetSetting(ctx, "lifecycle", text)
 }
 
 // newRule returns the rule that the flags describe. Its default ID depends only on them, so that a repeated command adds nothing.
 func (o ruleOptions) newRule(prefix string) (lifecycleRule, error) {
 	r := lifecycleRule{Status: "Enabled", Filter: &lifecycleFilter{Prefix: prefix}}
-	tags, err := url.ParseQuery(o.tags)
-	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		if r.Filter.Tags = append(r.Filter.Tags, tag{key, tags.Get(key)}); len(tags[key]) > 1 {
+	values, err := url.ParseQuery(o.tags)
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if r.Filter.Tags = append(r.Filter.Tags, tags.Tag{Key: key, Value: values.Get(key)}); len(values[key]) > 1 {
 			return r, usagef("--tags has the key %q twice; keep one", key)
 		}
 	}
-	if len(tags) > 1 || len(tags) == 1 && prefix != "" {
+	if len(values) > 1 || len(values) == 1 && prefix != "" {
 		r.Filter = &lifecycleFilter{And: r.Filter}
 	}
 	if o.current.Days > 0 { // a rule with days removes delete markers of that age too

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 
+	"apus/impl/s3/bucketconfig"
+	"apus/impl/s3/document"
 	"apus/impl/s3/imports"
 	"apus/impl/s3/replication"
 	"apus/impl/swift"
@@ -33,9 +35,9 @@ func (b *Bucket) Setting(ctx context.Context, name string) ([]byte, error) {
 }
 
 // SetSetting replaces the document of a subresource, or deletes it if the new one is nil.
-func (b *Bucket) SetSetting(ctx context.Context, name string, document []byte) error {
-	r := request{method: http.MethodPut, query: url.Values{name: {""}}, document: document}
-	if document == nil {
+func (b *Bucket) SetSetting(ctx context.Context, name string, text []byte) error {
+	r := request{method: http.MethodPut, query: url.Values{name: {""}}, document: text}
+	if text == nil {
 		r.method = http.MethodDelete
 	}
 	_, _, err := b.call(ctx, r)
@@ -49,14 +51,20 @@ func (b *Bucket) Versioning(ctx context.Context, h http.Header) (status string, 
 	if err != nil {
 		return "", nil, err
 	}
-	var doc struct {
-		XMLName xml.Name `xml:"VersioningConfiguration"`
-		Status  string
-	}
-	if xml.Unmarshal(body, &doc) != nil {
+	var doc bucketconfig.Versioning
+	if document.Unmarshal(body, &doc) != nil {
 		return "", nil, b.failure(r, errors.New("the response is no VersioningConfiguration of S3"))
 	}
 	return doc.Status, h, nil
+}
+
+// SetVersioning sets the status of the bucket's versioning, which is "Enabled" or "Suspended".
+func (b *Bucket) SetVersioning(ctx context.Context, status string) error {
+	text, err := xml.Marshal(bucketconfig.Versioning{Status: status})
+	if err != nil {
+		return err
+	}
+	return b.SetSetting(ctx, "versioning", text)
 }
 
 // The remaining methods use the extensions of packages imports and replication, which only apus has.

@@ -81,6 +81,45 @@ type Filter struct {
 	And     *Filter    `xml:"And" json:",omitempty"`
 }
 
+// NewFilter returns the filter with some conditions. An empty prefix and a nil size are no conditions.
+func NewFilter(prefix string, with tags.List, larger, smaller *int64) *Filter {
+	f := &Filter{Tags: with, Larger: larger, Smaller: smaller}
+	conditions := len(with)
+	if prefix != "" {
+		f.Prefix = &prefix
+		conditions++
+	}
+	if larger != nil {
+		conditions++
+	}
+	if smaller != nil {
+		conditions++
+	}
+	if conditions > 1 {
+		return &Filter{And: f}
+	}
+	return f
+}
+
+// Conditions returns the conditions of a rule without And. A rule in the legacy form has a prefix, and f is nil.
+func Conditions(f *Filter, legacyPrefix *string) Filter {
+	switch {
+	case f == nil:
+		return Filter{Prefix: legacyPrefix}
+	case f.And != nil:
+		return *f.And
+	}
+	return *f
+}
+
+// KeyPrefix returns the Prefix, or "" if there is none.
+func (f Filter) KeyPrefix() string {
+	if f.Prefix == nil {
+		return ""
+	}
+	return *f.Prefix
+}
+
 // Expiration expires current objects, or delete markers without noncurrent versions.
 type Expiration struct {
 	Days   int    `xml:"Days,omitempty" json:",omitempty"`
@@ -91,13 +130,13 @@ type Expiration struct {
 // Noncurrent expires versions Days days after they became noncurrent, except for the newest
 // Keep.
 type Noncurrent struct {
-	Days int `xml:"NoncurrentDays"`
+	Days int `xml:"NoncurrentDays,omitempty"`
 	Keep int `xml:"NewerNoncurrentVersions,omitempty" json:",omitempty"`
 }
 
 // Abort aborts multipart uploads Days days after their initiation.
 type Abort struct {
-	Days int `xml:"DaysAfterInitiation"`
+	Days int `xml:"DaysAfterInitiation,omitempty"`
 }
 
 const (
@@ -229,22 +268,9 @@ func (r *Rules) Needs() (objects, versions, uploads bool) {
 }
 
 // conditions returns the rule's filter conditions, in whichever form they were given.
-func (rule *Rule) conditions() Filter {
-	switch {
-	case rule.Filter == nil:
-		return Filter{Prefix: rule.Prefix}
-	case rule.Filter.And != nil:
-		return *rule.Filter.And
-	}
-	return *rule.Filter
-}
+func (rule *Rule) conditions() Filter { return Conditions(rule.Filter, rule.Prefix) }
 
-func (rule *Rule) prefix() string {
-	if p := rule.conditions().Prefix; p != nil {
-		return *p
-	}
-	return ""
-}
+func (rule *Rule) prefix() string { return rule.conditions().KeyPrefix() }
 
 func (rule *Rule) matches(o Object) (bool, error) {
 	f := rule.conditions()

@@ -1,5 +1,5 @@
-// Package lock parses and renders the S3 documents of object lock: a version's retention, and a bucket's
-// default retention. Package objectlock has the rules.
+// Package lock parses and renders the S3 documents of object lock: a version's retention and legal hold, and a
+// bucket's default retention. Package objectlock has the rules.
 package lock
 
 import (
@@ -60,6 +60,12 @@ func Parse(text []byte, now time.Time) (objectlock.Retention, error) {
 		return objectlock.Retention{}, nil
 	}
 	return New(doc.TrimmedValue("Mode"), doc.TrimmedValue("RetainUntilDate"), now)
+}
+
+// LegalHold is the XML form of a version's legal hold.
+type LegalHold struct {
+	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ LegalHold"`
+	Status  string   `xml:"Status"` // "ON" or "OFF"
 }
 
 // Rule is the default retention for new versions in a bucket with object lock. An empty Mode

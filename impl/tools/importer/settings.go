@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"apus/impl/client/s3"
+	"apus/impl/s3/lock"
 )
 
 const (
@@ -33,10 +34,7 @@ type bucketSettings struct {
 }
 
 // defaultRetention is the rule of Object Lock. It has no mode if there is none.
-type defaultRetention struct {
-	Mode        string
-	Days, Years int `xml:",omitempty"`
-}
+type defaultRetention lock.Rule
 
 // covers reports whether the rule would still protect a version, had it applied when that was written.
 func (r defaultRetention) covers(v s3.Version, now time.Time) bool {
@@ -45,15 +43,7 @@ func (r defaultRetention) covers(v s3.Version, now time.Time) bool {
 
 // document returns the Object Lock configuration with the rule.
 func (r defaultRetention) document() []byte {
-	doc := struct {
-		XMLName           xml.Name `xml:"ObjectLockConfiguration"`
-		ObjectLockEnabled string
-		Rule              *struct{ DefaultRetention defaultRetention }
-	}{ObjectLockEnabled: "Enabled"}
-	if r.Mode != "" {
-		doc.Rule = &struct{ DefaultRetention defaultRetention }{r}
-	}
-	text, _ := xml.Marshal(doc) // plain data
+	text, _ := xml.Marshal(lock.Rule(r).Configuration()) // plain data
 	return text
 }
 
@@ -109,18 +99,18 @@ func (i *Import) checkKind(ctx context.Context) error {
 // there is no default retention, so that each copy keeps its place and its own lock.
 func (i *Import) setVersioning(ctx context.Context, opening bool) error {
 	s := i.settings
-	status, lock := "Enabled", defaultRetention{}
+	status, retention := "Enabled", defaultRetention{}
 	if opening {
-		status, lock = s.versioning, s.defaultRetention
+		status, retention = s.versioning, s.defaultRetention
 	}
 	if s.versioning == "" {
 		return nil
 	}
-	err := i.To.SetSetting(ctx, versioning, []byte("<VersioningConfiguration><Status>"+status+"</Status></VersioningConfiguration>"))
+	err := i.To.SetVersioning(ctx, status)
 	if err != nil || !s.locked {
 		return err
 	}
-	return i.To.SetSetting(ctx, objectLock, lock.document())
+	return i.To.SetSetting(ctx, objectLock, retention.document())
 }
 
 // SettingError is the destination's refusal of a setting.
