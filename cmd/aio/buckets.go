@@ -5,10 +5,14 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 
-	"apus/cmd/internal/mc"
+	"github.com/aws/aws-sdk-go-v2/aws"
+
+	"apus/impl/client/s3"
+	"apus/impl/host/real"
 	"apus/impl/s3/anonymous"
 	"apus/impl/web"
 )
@@ -68,9 +72,9 @@ func (c *Cluster) createBucket(ctx context.Context, b Bucket) (err error) {
 		return fmt.Errorf("bucket %s cannot be created: %w", b.Name, err)
 	}
 	if b.hasPolicy() {
-		err = c.send(ctx, c.policyRequest(http.MethodPut, b.Name, b.policy()))
+		err = c.sendPolicy(ctx, http.MethodPut, b.Name, b.policy())
 	} else if b.Anonymous == AccessNone {
-		err = c.send(ctx, c.policyRequest(http.MethodDelete, b.Name, nil))
+		err = c.sendPolicy(ctx, http.MethodDelete, b.Name, nil)
 	}
 	if err != nil {
 		return fmt.Errorf("the policy of bucket %s cannot be set: %w", b.Name, err)
@@ -78,12 +82,23 @@ func (c *Cluster) createBucket(ctx context.Context, b Bucket) (err error) {
 	return nil
 }
 
-// policyRequest returns an S3 request for a bucket's policy, with a signature of version 2.
-func (c *Cluster) policyRequest(method, bucket string, body []byte) *web.Request {
+// sendPolicy sends an S3 request for a bucket's policy.
+func (c *Cluster) sendPolicy(ctx context.Context, method, bucket string, body []byte) error {
 	req := web.NewRequest(method, "/"+bucket)
 	req.RawQuery, req.Body, req.ContentLength = "policy", bytes.NewReader(body), int64(len(body))
-	mc.Sign(method, "/"+bucket+"?policy", req.Header, c.SwiftUser, c.SwiftKey)
-	return req
+	if err := c.sign(req); err != nil {
+		return err
+	}
+	return c.send(ctx, req)
+}
+
+// sign signs an S3 request as the first user.
+func (c *Cluster) sign(req *web.Request) error {
+	req.Host = "localhost"
+	address := &url.URL{Host: req.Host, Path: req.Path, RawQuery: req.RawQuery}
+	keys := aws.Credentials{AccessKeyID: c.SwiftUser, SecretAccessKey: c.SwiftKey}
+	// The two requests share the header, which gets the signature.
+	return s3.Sign(&http.Request{Method: req.Method, URL: address, Header: req.Header}, keys, c.Region, real.Clock{}.Now())
 }
 
 // send passes a request to the proxy before clients are admitted.

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"apus/cmd/internal/mc"
 	"apus/impl/web"
 )
 
@@ -68,10 +67,14 @@ func (c *Cluster) Events(ctx context.Context, bucket string, names ...EventName)
 	if c.lab.running.Err() != nil {
 		return nil, errors.New("the cluster has ended")
 	}
+	req := listenRequest(bucket, names)
+	if err := c.sign(req); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(c.lab.running, cancel)
 	// The request bypasses the proxy's port, where a fault plan could end it.
-	resp := c.front.proxy.Serve(ctx, c.listenRequest(bucket, names))
+	resp := c.front.proxy.Serve(ctx, req)
 	if !resp.OK() {
 		defer cancel()
 		defer stop()
@@ -89,8 +92,8 @@ func (c *Cluster) Events(ctx context.Context, bucket string, names ...EventName)
 	return events, nil
 }
 
-// listenRequest returns a request for ListenBucketNotification.
-func (c *Cluster) listenRequest(bucket string, names []EventName) *web.Request {
+// listenRequest returns an unsigned request for ListenBucketNotification.
+func listenRequest(bucket string, names []EventName) *web.Request {
 	if len(names) == 0 {
 		names = []EventName{"s3:ObjectCreated:*", "s3:ObjectRemoved:*", "s3:ObjectTagging:*", "s3:LifecycleExpiration:*"}
 	}
@@ -100,7 +103,6 @@ func (c *Cluster) listenRequest(bucket string, names []EventName) *web.Request {
 	}
 	req := web.NewRequest(http.MethodGet, "/"+bucket)
 	req.RawQuery = query.Encode()
-	mc.Sign(req.Method, req.Path, req.Header, c.SwiftUser, c.SwiftKey)
 	return req
 }
 

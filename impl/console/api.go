@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"apus/impl/client/iamclient"
+	"apus/impl/client/s3"
 	"apus/impl/s3/iamapi"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -125,10 +125,6 @@ func (r s3Request) build(endpoint string) (*http.Request, error) {
 	return req, nil
 }
 
-func signer() *v4.Signer {
-	return v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-}
-
 func (v *visit) credentials() aws.Credentials {
 	keys := v.session.keys
 	return aws.Credentials{AccessKeyID: keys.AccessKeyID, SecretAccessKey: keys.SecretAccessKey, SessionToken: keys.SessionToken}
@@ -140,8 +136,7 @@ func (v *visit) open(r s3Request) (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set("X-Amz-Content-Sha256", unsigned)
-	if err := signer().SignHTTP(v.ctx, v.credentials(), req, unsigned, "s3", v.region, v.now()); err != nil {
+	if err := s3.Sign(req, v.credentials(), v.region, v.now()); err != nil {
 		return nil, err
 	}
 	resp := v.send(req)

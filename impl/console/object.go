@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"apus/impl/client/s3"
 	"apus/impl/daemon"
 	"apus/impl/s3/bucketconfig"
 	"apus/impl/s3/lock"
@@ -201,7 +202,7 @@ func (v *visit) share() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	signed, _, err := signer().PresignHTTP(v.ctx, v.credentials(), req, unsigned, "s3", v.region, v.now())
+	signed, _, err := s3.NewSigner().PresignHTTP(v.ctx, v.credentials(), req, unsigned, "s3", v.region, v.now())
 	if err != nil {
 		return nil, err
 	}

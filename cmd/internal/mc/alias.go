@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"apus/impl/client/s3"
 )
 
 // Alias is a server, and the keys for it. Without keys, requests are anonymous.
@@ -51,7 +53,7 @@ func (s *session) setAlias(ctx context.Context, args []string) error {
 	t := s.target(a, name)
 	err := t.checkHealth(ctx)
 	if err == nil && a.AccessKey != "" {
-		if _, err = t.buckets(ctx); hasCode(err, "AccessDenied") { // the keys are right
+		if _, err = t.buckets(ctx); s3.HasCode(err, "AccessDenied") { // the keys are right
 			err = nil
 		}
 	}
@@ -94,9 +96,8 @@ func (s *session) parse(ctx context.Context, operand string) (t target, ok bool,
 	case errors.Is(err, fs.ErrNotExist):
 		return t, false, nil
 	}
-	t = s.target(a, name)
-	t.bucket, t.key, _ = strings.Cut(rest, "/")
-	return t, err == nil, err
+	bucket, key, _ := strings.Cut(rest, "/")
+	return s.target(a, name).inBucket(bucket).at(key), err == nil, err
 }
 
 var hostVariable = regexp.MustCompile(`^(https?://)(?:([^:]*):(.*)@)?([^@/]+)/?$`)

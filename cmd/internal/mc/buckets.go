@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/client/s3"
 	"apus/impl/lib/textfile"
 	"apus/impl/s3/anonymous"
 )
@@ -29,23 +30,27 @@ func (s *session) makeBuckets(ctx context.Context, args []string) error {
 
 // makeBucket creates a bucket and, if the target has a key, an empty object that stands for a directory.
 func (s *session) makeBucket(ctx context.Context, t target) error {
-	bucket, create := t.at(""), request{method: http.MethodPut}
-	if s.locks {
-		create.header = http.Header{"X-Amz-Bucket-Object-Lock-Enabled": {"true"}}
-	}
-	_, err := bucket.call(ctx, request{method: http.MethodHead}, nil)
-	if err != nil {
-		_, err = bucket.call(ctx, create, nil)
+	bucket := t.at("")
+	if _, err := t.s3.Head(ctx, s3.Version{}); err != nil {
+		header := http.Header{}
+		if s.locks {
+			header.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
+		}
+		if err := t.s3.Create(ctx, header); err != nil {
+			return bucket.explain(err)
+		}
 	} else if !s.mayExist && t.key == "" {
 		return fmt.Errorf("the bucket %s exists already; --ignore-existing accepts that", t)
 	}
-	if err == nil && s.versioned {
-		err = bucket.setVersioning(ctx, "Enabled")
+	if s.versioned {
+		if err := t.s3.SetVersioning(ctx, "Enabled"); err != nil {
+			return bucket.explain(err)
+		}
 	}
-	if err == nil && t.key != "" {
-		_, err = t.at(asDirectory(t.key)).call(ctx, request{method: http.MethodPut}, nil)
+	if t.key == "" {
+		return nil
 	}
-	return err
+	return t.at(asDirectory(t.key)).upload(ctx, nil, 0, "")
 }
 
 func versioning(status string) func(*session, context.Context, []string) error {
@@ -55,19 +60,13 @@ func versioning(status string) func(*session, context.Context, []string) error {
 			err = usagef("%q is not a bucket; versioning applies to all its keys", args[0])
 		}
 		if err == nil {
-			err = t.setVersioning(ctx, status)
+			err = t.explain(t.s3.SetVersioning(ctx, status))
 		}
 		if err == nil {
 			s.report(nil, "%s versioning is %s", args[0], strings.ToLower(status))
 		}
 		return err
 	}
-}
-
-func (t target) setVersioning(ctx context.Context, status string) error {
-	body := "<VersioningConfiguration><Status>" + status + "</Status></VersioningConfiguration>"
-	_, err := t.call(ctx, request{method: http.MethodPut, subresource: "versioning"}, []byte(body))
-	return err
 }
 
 // setAnonymous replaces the policy of a bucket, or the part of it for one prefix.
@@ -85,11 +84,11 @@ func (s *session) setAnonymous(ctx context.Context, args []string) error {
 	if strings.ContainsAny(prefix, "*?$") {
 		return usagef("the prefix %q has *, ? or $, which would match other keys in a policy; choose another", prefix)
 	} else if prefix != "" {
-		text, err := bucket.call(ctx, request{method: http.MethodGet, subresource: "policy"}, nil)
+		text, err := bucket.setting(ctx, "policy")
 		if err == nil {
 			err = json.Unmarshal(text, &p)
 		}
-		if err != nil && !hasCode(err, "NoSuchBucketPolicy") {
+		if err != nil && !s3.HasCode(err, "NoSuchBucketPolicy") {
 			return err
 		}
 	}
@@ -98,9 +97,9 @@ func (s *session) setAnonymous(ctx context.Context, args []string) error {
 	if open, ok := p.Overlap(t.bucket, prefix); ok && !read && !write {
 		return fmt.Errorf("%s would stay open through the access to %s; set that to none", t, t.at(open))
 	} else if len(p.Statement) == 0 {
-		_, err = bucket.call(ctx, request{method: http.MethodDelete, subresource: "policy"}, nil)
+		err = bucket.setSetting(ctx, "policy", nil)
 	} else {
-		_, err = bucket.call(ctx, request{method: http.MethodPut, subresource: "policy"}, p.Encode())
+		err = bucket.setSetting(ctx, "policy", p.Encode())
 	}
 	if err == nil {
 		s.report(nil, "Access permission for `%s` is set to `%s`", args[1], access)
@@ -115,7 +114,7 @@ func (s *session) setPolicyFile(ctx context.Context, args []string) error {
 	}
 	t, err := s.wholeBucket(ctx, args[1])
 	if err == nil {
-		_, err = t.call(ctx, request{method: http.MethodPut, subresource: "policy"}, text)
+		err = t.setSetting(ctx, "policy", text)
 	}
 	if err == nil {
 		s.report(fields{"bucket": args[1]}, "Access permission for `%s` is set from `%s`", args[1], args[0])
@@ -134,8 +133,8 @@ func (s *session) showBucketPolicy(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	text, err := t.call(ctx, request{method: http.MethodGet, subresource: "policy"}, nil)
-	if hasCode(err, "NoSuchBucketPolicy") {
+	text, err := t.setting(ctx, "policy")
+	if s3.HasCode(err, "NoSuchBucketPolicy") {
 		text, err = []byte("{}"), nil
 	}
 	if err == nil {

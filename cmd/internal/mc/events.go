@@ -4,12 +4,12 @@ import (
 	"context"
 	"encoding/xml"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
+	"apus/impl/client/s3"
 	"apus/impl/s3/document"
 	"apus/impl/s3/notification"
 )
@@ -66,7 +66,7 @@ func (s *session) readRules(ctx context.Context, operand string) (target, []noti
 		return t, nil, err
 	}
 	var n notification.Document
-	text, err := t.at("").call(ctx, request{method: http.MethodGet, subresource: "notification"}, nil)
+	text, err := t.at("").setting(ctx, "notification")
 	if err == nil {
 		err = document.Unmarshal(text, &n)
 	}
@@ -76,7 +76,7 @@ func (s *session) readRules(ctx context.Context, operand string) (target, []noti
 func (t target) writeRules(ctx context.Context, rules []notification.Rule) error {
 	text, err := xml.Marshal(notification.Document{Rules: rules})
 	if err == nil {
-		_, err = t.call(ctx, request{method: http.MethodPut, subresource: "notification"}, text)
+		err = t.setSetting(ctx, "notification", text)
 	}
 	return err
 }
@@ -91,7 +91,7 @@ func (s *session) addEvent(ctx context.Context, args []string) error {
 		return err
 	}
 	err = t.writeRules(ctx, append(rules, r))
-	if overlaps := hasCode(err, "InvalidArgument") && strings.Contains(err.Error(), "Configurations overlap"); overlaps && s.mayExist {
+	if overlaps := s3.HasCode(err, "InvalidArgument") && strings.Contains(err.Error(), "Configurations overlap"); overlaps && s.mayExist {
 		s.report(nil, "Kept the existing rule that overlaps with this one for %s", args[1])
 		return nil
 	} else if err != nil {

@@ -45,7 +45,7 @@ func (s *session) ruleFlags(f *pflag.FlagSet) {
 }
 
 func (t target) readLifecycle(ctx context.Context) (doc lifecycleRules, err error) {
-	text, err := t.s3().Setting(ctx, "lifecycle")
+	text, err := t.s3.Setting(ctx, "lifecycle")
 	if err != nil || text == nil {
 		return doc, err
 	}
@@ -61,7 +61,7 @@ func (t target) readLifecycle(ctx context.Context) (doc lifecycleRules, err erro
 
 func (t target) writeLifecycle(ctx context.Context, doc lifecycleRules) error {
 	if len(doc.Rules) == 0 {
-		return t.s3().SetSetting(ctx, "lifecycle", nil)
+		return t.s3.SetSetting(ctx, "lifecycle", nil)
 	}
 	var rules lifecycle.Rules
 	for _, r := range doc.Rules {
@@ -72,7 +72,7 @@ func (t target) writeLifecycle(ctx context.Context, doc lifecycleRules) error {
 		rules.List = append(rules.List, converted)
 	}
 	text, _ := xml.Marshal(rules) // plain data
-	return t.s3().SetSetting(ctx, "lifecycle", text)
+	return t.s3.SetSetting(ctx, "lifecycle", text)
 }
 
 // newRule returns the rule that the flags describe. Its default ID depends only on them, so that a repeated command adds nothing.

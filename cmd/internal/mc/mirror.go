@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"apus/impl/client/s3"
 )
 
 func (s *session) mirrorFlags(f *pflag.FlagSet) {
@@ -38,10 +39,10 @@ func (s *session) tree(ctx context.Context, operand string) (tree, error) {
 }
 
 // list returns the files or objects by their names below the tree, and the names of what is neither, such as a link to a directory.
-func (t tree) list(ctx context.Context) (all map[string]entry, others []string, err error) {
-	all = map[string]entry{}
+func (t tree) list(ctx context.Context) (all map[string]s3.Item, others []string, err error) {
+	all = map[string]s3.Item{}
 	if t.isRemote {
-		return all, nil, t.walk(ctx, true, func(e entry) error {
+		return all, nil, t.walk(ctx, true, func(e s3.Item) error {
 			if !strings.HasSuffix(e.Key, "/") {
 				all[strings.TrimPrefix(e.Key, t.key)] = e
 			}
@@ -56,7 +57,7 @@ func (t tree) list(ctx context.Context) (all map[string]entry, others []string, 
 		if err != nil || e.IsDir() {
 			return err
 		} else if info, err := fs.Stat(dir, name); err == nil && info.Mode().IsRegular() { // it follows a link
-			all[name] = entry{Size: info.Size(), LastModified: info.ModTime()}
+			all[name] = s3.Item{Size: info.Size(), LastModified: info.ModTime()}
 		} else {
 			others = append(others, name)
 		}
@@ -69,9 +70,9 @@ func (t tree) list(ctx context.Context) (all map[string]entry, others []string, 
 }
 
 // listTarget is like list, but first creates a missing bucket or directory.
-func (t tree) listTarget(ctx context.Context, s *session) (map[string]entry, error) {
+func (t tree) listTarget(ctx context.Context, s *session) (map[string]s3.Item, error) {
 	all, _, err := t.list(ctx)
-	if hasCode(err, "NoSuchBucket") || errors.Is(err, fs.ErrNotExist) {
+	if s3.HasCode(err, "NoSuchBucket") || errors.Is(err, fs.ErrNotExist) {
 		return nil, t.create(ctx, s)
 	}
 	return all, err
@@ -112,8 +113,8 @@ func (t tree) delete(ctx context.Context, name string) error {
 	if !t.isRemote {
 		return os.Remove(filepath.Join(t.operand, name))
 	}
-	_, err := t.at(t.key+name).call(ctx, request{method: http.MethodDelete}, nil)
-	return err
+	object := t.at(t.key + name)
+	return object.explain(t.s3.Delete(ctx, s3.Version{Key: object.key}, nil))
 }
 
 // mirror copies what the target lacks. A file differs if it has another size, or is from a later second than its copy.
@@ -136,7 +137,7 @@ func (s *session) mirror(ctx context.Context, args []string) error {
 	}
 	for _, name := range skipped {
 		s.report(fields{"status": "skipped", "key": name}, "Skipped `%s`, which is not a file.", name)
-		maps.DeleteFunc(have, func(other string, _ entry) bool { return strings.HasPrefix(other+"/", name+"/") }) // so that it is not removed
+		maps.DeleteFunc(have, func(other string, _ s3.Item) bool { return strings.HasPrefix(other+"/", name+"/") }) // so that it is not removed
 	}
 	for _, name := range names {
 		old, exists := have[name]

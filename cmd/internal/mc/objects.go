@@ -12,6 +12,8 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+
+	"apus/impl/client/s3"
 )
 
 // asDirectory returns a key with a final slash, unless it is empty.
@@ -27,17 +29,18 @@ func (s *session) list(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	show := func(name string, e entry) {
+	show := func(name string, e s3.Item) {
 		kind := map[bool]string{true: "folder", false: "file"}[strings.HasSuffix(name, "/")]
-		s.show(fields{"type": kind, "key": name, "size": e.Size, "lastModified": e.LastModified, "etag": strings.Trim(e.ETag, `"`)}, "[%s] %7s %s", e.LastModified.Format("2006-01-02 15:04:05 MST"), size(e.Size), name)
+		s.show(fields{"type": kind, "key": name, "size": e.Size, "lastModified": e.LastModified, "etag": e.ETag}, "[%s] %7s %s", e.LastModified.Format("2006-01-02 15:04:05 MST"), size(e.Size), name)
 	}
 	if t.bucket == "" {
 		all, err := t.buckets(ctx)
 		for _, e := range all {
-			if t.bucket = strings.TrimSuffix(e.Key, "/"); !s.recursive {
+			if !s.recursive {
 				show(e.Key, e)
 			} else if err == nil {
-				err = t.walk(ctx, true, func(o entry) error { show(e.Key+o.Key, o); return nil })
+				bucket := t.inBucket(strings.TrimSuffix(e.Key, "/"))
+				err = bucket.walk(ctx, true, func(o s3.Item) error { show(e.Key+o.Key, o); return nil })
 			}
 		}
 		return err
@@ -46,7 +49,7 @@ func (s *session) list(ctx context.Context, args []string) error {
 	for _, prefix := range []string{asDirectory(t.key), t.key} {
 		parent, _ := path.Split(prefix)
 		found := false
-		err := t.at(prefix).walk(ctx, s.recursive, func(e entry) error {
+		err := t.at(prefix).walk(ctx, s.recursive, func(e s3.Item) error {
 			if found = true; e.Key != parent {
 				show(strings.TrimPrefix(e.Key, parent), e)
 			}
@@ -141,12 +144,23 @@ func fileSource(full, name string) source {
 
 func (t target) source(ctx context.Context, name string) source {
 	return source{t.String(), name, func() (io.ReadCloser, int64, string, error) {
-		resp, err := t.do(ctx, request{method: http.MethodGet})
+		o, body, err := t.s3.Get(ctx, s3.Version{Key: t.key}, s3.Piece{})
 		if err != nil {
-			return nil, 0, "", err
+			return nil, 0, "", t.explain(err)
 		}
-		return resp.Body, resp.ContentLength, resp.Header.Get("Content-Type"), nil
+		return objectBody{body}, o.Size, o.Header.Get("Content-Type"), nil
 	}}
+}
+
+// objectBody is the body of a download. Its errors do not name the request, as those of the S3 client do.
+type objectBody struct{ io.ReadCloser }
+
+func (b objectBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if failed, ok := errors.AsType[*s3.RequestError](err); ok {
+		return n, failed.Err
+	}
+	return n, err
 }
 
 // visitFiles visits a file, or those in a directory. Their names begin with the directory's own, unless it has a final slash.
@@ -174,7 +188,7 @@ func (s *session) visitObjects(ctx context.Context, t target, visit func(source)
 	}
 	var keys []string // all are listed first, because the copies may be among them
 	if s.recursive {
-		err := t.at(asDirectory(t.key)).walk(ctx, true, func(e entry) error {
+		err := t.at(asDirectory(t.key)).walk(ctx, true, func(e s3.Item) error {
 			if !strings.HasSuffix(e.Key, "/") {
 				keys = append(keys, e.Key)
 			}
@@ -196,15 +210,12 @@ func (s *session) visitObjects(ctx context.Context, t target, visit func(source)
 }
 
 func (t target) upload(ctx context.Context, body io.Reader, length int64, contentType string) error {
-	r := request{method: http.MethodPut, body: io.NopCloser(body), length: length}
+	header := http.Header{}
 	if contentType != "" {
-		r.header = http.Header{"Content-Type": {contentType}}
+		header.Set("Content-Type", contentType)
 	}
-	resp, err := t.do(ctx, r)
-	if err != nil {
-		return err
-	}
-	return resp.Body.Close()
+	t.s3.FindRegion(ctx)
+	return t.explain(t.s3.Put(ctx, t.key, header, body, length))
 }
 
 func download(name string, body io.Reader) error {

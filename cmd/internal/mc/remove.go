@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -41,8 +40,7 @@ func (s *session) removeObjects(ctx context.Context, args []string) error {
 // removeAll removes the target's key and, with --recursive, the keys in the directory of that name. It returns their number.
 func (s *session) removeAll(ctx context.Context, t target) (int, error) {
 	var found []s3.Version // all are listed first, because a deletion can change the rest of a listing
-	b := t.s3()
-	for v, err := range b.Entries(ctx, s.versions, t.key) {
+	for v, err := range t.s3.Entries(ctx, s.versions, t.key) {
 		if err != nil {
 			return 0, err
 		} else if v.Key == t.key || s.recursive && strings.HasPrefix(v.Key, asDirectory(t.key)) {
@@ -53,7 +51,7 @@ func (s *session) removeAll(ctx context.Context, t target) (int, error) {
 	}
 	for i := range found {
 		v := found[len(found)-1-i] // oldest first, so that no deleted object appears again
-		if err := b.Delete(ctx, s3.Version{Key: v.Key, ID: v.ID}, nil); err != nil {
+		if err := t.s3.Delete(ctx, s3.Version{Key: v.Key, ID: v.ID}, nil); err != nil {
 			return i, err
 		}
 		s.report(fields{"key": t.at(v.Key).String(), "versionID": v.ID}, "Removed `%s`.", t.at(v.Key))
@@ -66,16 +64,16 @@ func (s *session) removeBuckets(ctx context.Context, args []string) error {
 		t, err := s.wholeBucket(ctx, arg)
 		if err == nil && s.force {
 			// Without versioning, a version ID would need other rights, and escape a Deny of DeleteObject.
-			status, _, unknown := t.s3().Versioning(ctx, nil)
+			status, _, unknown := t.s3.Versioning(ctx, nil)
 			all := session{recursive: true, versions: status != "" || unknown != nil, quiet: true}
 			if _, err = all.removeAll(ctx, t); s3.HasCode(err, "NoSuchBucket") {
 				continue
 			}
 		}
 		if err == nil {
-			_, err = t.call(ctx, request{method: http.MethodDelete}, nil)
+			err = t.explain(t.s3.Remove(ctx))
 		}
-		if hasCode(err, "BucketNotEmpty") && !s.force {
+		if s3.HasCode(err, "BucketNotEmpty") && !s.force {
 			return errors.Join(err, errors.New("--force removes its objects too"))
 		} else if err != nil {
 			return err

@@ -1,18 +1,12 @@
 package mc
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"crypto/hmac"
-	"crypto/sha1"
 	"crypto/tls"
-	"encoding/base64"
 	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -30,6 +24,8 @@ type target struct {
 	Alias
 	name, bucket, key string
 	client            *http.Client
+	// s3 is the client of the bucket. All targets that come from one operand share it, so it learns the region once.
+	s3 *s3.Bucket
 }
 
 func (s *session) target(a Alias, name string) target {
@@ -37,9 +33,14 @@ func (s *session) target(a Alias, name string) target {
 	insecure := s.insecure || err == nil && (u.Hostname() == "localhost" || u.Hostname() == "127.0.0.1")
 	transport := &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: insecure}, DisableKeepAlives: true, DisableCompression: true,
-		ResponseHeaderTimeout: 5 * time.Minute,
+		ResponseHeaderTimeout: 5 * time.Minute, ExpectContinueTimeout: time.Second,
 	}
-	return target{Alias: a, name: name, client: &http.Client{Transport: transport}}
+	store := &s3.Store{
+		Endpoint: a.URL, Transport: transport, Clock: real.Clock{},
+		Credentials:    aws.Credentials{AccessKeyID: a.AccessKey, SecretAccessKey: a.SecretKey},
+		NoStallTimeout: true, // a download may be written to a pipe that is read slowly
+	}
+	return target{Alias: a, name: name, client: &http.Client{Transport: transport}, s3: store.Bucket("")}
 }
 
 func (t target) String() string {
@@ -52,159 +53,101 @@ func (t target) at(key string) target {
 	return t
 }
 
-// s3 returns a client of the target's bucket, for the operations that need a checksum or versions.
-func (t target) s3() *s3.Bucket {
-	keys := aws.Credentials{AccessKeyID: t.AccessKey, SecretAccessKey: t.SecretKey}
-	return (&s3.Store{Endpoint: t.URL, Transport: t.client.Transport, Clock: real.Clock{}, Credentials: keys}).Bucket(t.bucket)
+// inBucket returns the target for a bucket of the same server.
+func (t target) inBucket(name string) target {
+	t.bucket, t.key, t.s3 = name, "", t.s3.Store.Bucket(name)
+	return t
 }
 
-// request is what differs between the requests for one target.
-type request struct {
-	method      string
-	subresource string
-	query       url.Values
-	header      http.Header
-	body        io.Reader
-	length      int64
+// refusal is an error response to a request for a target.
+type refusal struct {
+	target string
+	cause  *s3.Error
 }
 
-// s3Error is a response with an error.
-type s3Error struct{ Code, Message string }
-
-func (e *s3Error) Error() string { return strings.TrimSuffix(e.Code+": "+e.Message, ": ") }
-
-func hasCode(err error, code string) bool {
-	e, ok := errors.AsType[*s3Error](err)
-	return ok && e.Code == code
+func (e refusal) Error() string {
+	return e.target + ": " + strings.TrimSuffix(e.cause.Code+": "+e.cause.Message, ": ")
 }
 
-// do sends a request. Unless it fails, the caller closes the body.
-func (t target) do(ctx context.Context, r request) (*http.Response, error) {
-	resource := "/" + t.bucket
-	if t.key != "" {
-		resource += "/" + t.key
+func (e refusal) Unwrap() error { return e.cause }
+
+// explain gives an error of a request for the target the text that mc prints. It returns nil for nil.
+func (t target) explain(err error) error {
+	if cause, ok := errors.AsType[*s3.Error](err); ok {
+		return refusal{t.String(), cause}
 	}
-	resource = (&url.URL{Path: resource}).EscapedPath()
-	if r.subresource != "" {
-		resource += "?" + r.subresource
+	if failed, ok := errors.AsType[*s3.RequestError](err); ok {
+		method := failed.Method[:1] + strings.ToLower(failed.Method[1:]) // as net/http spells it in errors
+		err = &url.Error{Op: method, URL: failed.FullURL, Err: failed.Err}
 	}
-	if r.length == 0 {
-		r.body = nil
-	}
-	req, err := http.NewRequestWithContext(ctx, r.method, t.URL+resource, r.body)
-	if err != nil {
-		return nil, err
-	}
-	req.URL.RawQuery, req.ContentLength = cmp.Or(req.URL.RawQuery, r.query.Encode()), r.length
-	if maps.Copy(req.Header, r.header); t.AccessKey != "" {
-		Sign(req.Method, resource, req.Header, t.AccessKey, t.SecretKey)
-	}
-	resp, err := t.client.Do(req)
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
-		return nil, fmt.Errorf("%w; name its CA in SSL_CERT_FILE, or add --insecure", err)
-	} else if err != nil || resp.StatusCode/100 == 2 {
-		return resp, err
+		return fmt.Errorf("%w; name its CA in SSL_CERT_FILE, or add --insecure", err)
 	}
-	defer resp.Body.Close()
-	e := &s3Error{Code: resp.Status}
-	_ = xml.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(e) // the status suffices
-	return nil, fmt.Errorf("%s: %w", t, e)
-}
-
-// call sends a request with a small body, and returns that of the response.
-func (t target) call(ctx context.Context, r request, body []byte) ([]byte, error) {
-	r.body, r.length = bytes.NewReader(body), int64(len(body))
-	resp, err := t.do(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	return io.ReadAll(io.LimitReader(resp.Body, 64<<20))
-}
-
-// Sign adds an S3 signature of version 2, which unlike version 4 does not depend on the server's
-// region. resource is the escaped path, with the subresource if there is one.
-func Sign(method, resource string, h http.Header, accessKey, secretKey string) {
-	h.Set("Date", time.Now().UTC().Format(http.TimeFormat))
-	mac := hmac.New(sha1.New, []byte(secretKey))
-	fmt.Fprintf(mac, "%s\n\n%s\n%s\n", method, h.Get("Content-Type"), h.Get("Date"))
-	for _, name := range slices.Sorted(maps.Keys(h)) {
-		if strings.HasPrefix(name, "X-Amz-") {
-			fmt.Fprintf(mac, "%s:%s\n", strings.ToLower(name), h.Get(name))
-		}
-	}
-	mac.Write([]byte(resource))
-	h.Set("Authorization", "AWS "+accessKey+":"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))
-}
-
-func (t target) checkHealth(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
-	defer cancel()
-	t.AccessKey, t.bucket, t.key = "", "minio", "health/live"
-	_, err := t.call(ctx, request{method: http.MethodGet}, nil)
 	return err
 }
 
-// entry is a bucket, an object or a common prefix. Only the key of an object can lack a final slash.
-type entry struct {
-	Key, ETag    string
-	Size         int64
-	LastModified time.Time
+// setting returns the document of a subresource of the target's bucket, such as "policy".
+func (t target) setting(ctx context.Context, name string) ([]byte, error) {
+	text, err := t.s3.Subresource(ctx, name)
+	return text, t.explain(err)
 }
 
-func (t target) buckets(ctx context.Context) (all []entry, err error) {
-	var page struct {
-		Buckets []struct {
-			Name         string
-			CreationDate time.Time
-		} `xml:"Buckets>Bucket"`
+// setSetting replaces the document of a subresource of the target's bucket, or deletes it if text is nil.
+func (t target) setSetting(ctx context.Context, name string, text []byte) error {
+	return t.explain(t.s3.SetSetting(ctx, name, text))
+}
+
+// checkHealth requests MinIO's health check, which is not part of S3 and needs no keys.
+func (t target) checkHealth(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
+	defer cancel()
+	const path = "/minio/health/live"
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, t.URL+path, nil)
+	if err != nil {
+		return err
 	}
-	text, err := t.call(ctx, request{method: http.MethodGet}, nil)
-	if err == nil {
-		err = xml.Unmarshal(text, &page)
+	resp, err := t.client.Do(req)
+	if err != nil {
+		return t.explain(err)
 	}
-	for _, b := range page.Buckets {
-		all = append(all, entry{Key: b.Name + "/", LastModified: b.CreationDate})
+	defer resp.Body.Close() // only read from
+	if resp.StatusCode/100 == 2 {
+		return nil
 	}
-	return all, err
+	cause := &s3.Error{Status: resp.StatusCode, Code: resp.Status}
+	_ = xml.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(cause) // the status suffices
+	return refusal{t.name + path, cause}
+}
+
+// buckets returns the server's buckets as items whose keys end in a slash.
+func (t target) buckets(ctx context.Context) (all []s3.Item, err error) {
+	listed, err := t.s3.ListBuckets(ctx)
+	if err != nil {
+		return nil, t.explain(err)
+	}
+	for _, b := range listed {
+		created, _ := time.Parse(time.RFC3339, b.CreationDate) // zero if the server omits it
+		all = append(all, s3.Item{Key: b.Name + "/", LastModified: created})
+	}
+	return all, nil
 }
 
 // walk visits the objects whose keys begin with t.key and, unless it is recursive, the common prefixes.
-func (t target) walk(ctx context.Context, recursive bool, visit func(entry) error) error {
-	query := url.Values{"list-type": {"2"}, "encoding-type": {"url"}, "prefix": {t.key}}
-	if !recursive {
-		query.Set("delimiter", "/")
+func (t target) walk(ctx context.Context, recursive bool, visit func(s3.Item) error) error {
+	delimiter := "/"
+	if recursive {
+		delimiter = ""
 	}
-	for {
-		var page struct {
-			XMLName               xml.Name `xml:"ListBucketResult"`
-			Contents              []entry
-			Prefixes              []string `xml:"CommonPrefixes>Prefix"`
-			NextContinuationToken string
-			EncodingType          string
-			IsTruncated           bool
+	for item, err := range t.s3.List(ctx, t.key, delimiter) {
+		if err != nil {
+			return t.at("").explain(err)
 		}
-		text, err := t.at("").call(ctx, request{method: http.MethodGet, query: query}, nil)
-		if err == nil {
-			err = xml.Unmarshal(text, &page)
+		if item.IsPrefix {
+			item.LastModified = time.Now()
 		}
-		if next := page.NextContinuationToken; page.IsTruncated && (next == "" || next == query.Get("continuation-token")) {
-			return fmt.Errorf("a page of the listing of %s is truncated, but names no later one", t)
-		}
-		for _, prefix := range page.Prefixes {
-			page.Contents = append(page.Contents, entry{Key: prefix, LastModified: time.Now()})
-		}
-		for _, e := range page.Contents {
-			if err == nil && strings.EqualFold(page.EncodingType, "url") {
-				e.Key, err = url.QueryUnescape(e.Key)
-			}
-			if err == nil {
-				err = visit(e)
-			}
-		}
-		if err != nil || page.NextContinuationToken == "" {
+		if err := visit(item); err != nil {
 			return err
 		}
-		query.Set("continuation-token", page.NextContinuationToken)
 	}
+	return nil
 }

@@ -13,13 +13,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"apus/cmd/aio"
 	"apus/cmd/aio/aiotest"
-	"apus/cmd/internal/mc"
+	"apus/impl/client/s3"
 	"apus/impl/s3/iamapi"
 )
 
@@ -86,7 +87,8 @@ func (s shell) login(line string) shell {
 func (s shell) s3(method, path, body string) int {
 	req, err := http.NewRequest(method, s.env["AWS_ENDPOINT_URL_S3"]+path, strings.NewReader(body))
 	require.NoError(s.t, err)
-	mc.Sign(method, path, req.Header, s.env["AWS_ACCESS_KEY_ID"], s.env["AWS_SECRET_ACCESS_KEY"])
+	keys := aws.Credentials{AccessKeyID: s.env["AWS_ACCESS_KEY_ID"], SecretAccessKey: s.env["AWS_SECRET_ACCESS_KEY"]}
+	require.NoError(s.t, s3.Sign(req, keys, "us-east-1", time.Now()))
 	req.Close = true
 	resp, err := http.DefaultClient.Do(req)
 	require.NoError(s.t, err)

@@ -20,9 +20,21 @@ func (b *Bucket) Create(ctx context.Context, h http.Header) error {
 	return err
 }
 
-// Setting returns the document of a subresource, such as "cors". It is nil if the bucket has none, or the store lacks the feature.
-func (b *Bucket) Setting(ctx context.Context, name string) ([]byte, error) {
+// Remove deletes the bucket, which must be empty.
+func (b *Bucket) Remove(ctx context.Context) error {
+	_, _, err := b.call(ctx, request{method: http.MethodDelete})
+	return err
+}
+
+// Subresource returns the document of a subresource, such as "cors". Every refusal is an error.
+func (b *Bucket) Subresource(ctx context.Context, name string) ([]byte, error) {
 	_, body, err := b.call(ctx, request{method: http.MethodGet, query: url.Values{name: {""}}})
+	return body, err
+}
+
+// Setting is like Subresource, but returns nil if the bucket lacks the setting, or the store lacks the feature.
+func (b *Bucket) Setting(ctx context.Context, name string) ([]byte, error) {
+	body, err := b.Subresource(ctx, name)
 	switch status := Status(err); {
 	case HasCode(err, "NoSuchBucket"), name == "policy" && status == http.StatusMethodNotAllowed: // Amazon shows it only to the owner's account
 		return nil, err

@@ -74,8 +74,9 @@ func (e entry) version(versioned bool) Version {
 type page struct {
 	IsTruncated                                        *bool
 	EncodingType, NextContinuationToken, NextKeyMarker string
-	NextVersionIDMarker                                string  `xml:"NextVersionIdMarker"`
-	Entries                                            []entry `xml:",any"`
+	NextVersionIDMarker                                string   `xml:"NextVersionIdMarker"`
+	Prefixes                                           []string `xml:"CommonPrefixes>Prefix"`
+	Entries                                            []entry  `xml:",any"`
 }
 
 const (
@@ -339,18 +340,3 @@ func (c *cursor) advance(p *page) error {
 }
 
 var errNoLaterPage = errors.New("a page is truncated, but names no later one")
-
-// Buckets returns the names of the store's buckets.
-func (s *Store) Buckets(ctx context.Context) (names []string, err error) {
-	for query := (url.Values{}); ; {
-		var doc struct {
-			Names             []string `xml:"Buckets>Bucket>Name"`
-			ContinuationToken string
-		}
-		err := s.Bucket("").decode(ctx, request{method: http.MethodGet, query: query}, "ListAllMyBucketsResult", &doc)
-		if names = append(names, doc.Names...); err != nil || doc.ContinuationToken == "" || doc.ContinuationToken == query.Get("continuation-token") {
-			return names, err
-		}
-		query.Set("continuation-token", doc.ContinuationToken)
-	}
-}

@@ -22,6 +22,8 @@ import (
 // Object is what the header of a GET or HEAD says about a version.
 type Object struct {
 	Version
+	// Header is that of the response, unchanged.
+	Header http.Header
 	// Metadata holds the content headers and the user's metadata, as a PUT sends them.
 	Metadata http.Header
 	// Lock is empty, and HasTags false, if the store or the client's rights omit their headers.
@@ -54,7 +56,7 @@ const metaPrefix = "X-Amz-Meta-"
 
 func objectOf(v Version, resp *http.Response) *Object {
 	h := resp.Header
-	o := &Object{Version: v, Metadata: metadataOf(h), KMS: usesKMS(h)}
+	o := &Object{Version: v, Header: h, Metadata: metadataOf(h), KMS: usesKMS(h)}
 	modified, _ := http.ParseTime(h.Get("Last-Modified")) // a store that omits it has none to keep
 	o.ETag, o.Size, o.Modified = strings.Trim(h.Get("Etag"), `"`), resp.ContentLength, max(0, modified.Unix())
 	o.HasID = cmp.Or(h.Get("X-Amz-Version-Id"), "null") != "null"
@@ -109,7 +111,7 @@ func SameMetadata(a, b *Object) bool {
 	return maps.EqualFunc(a.Metadata, b.Metadata, func(x, y []string) bool { return decoded(x[0]) == decoded(y[0]) })
 }
 
-// Head reads the header of a version.
+// Head reads the header of a version or, if v has no key, that of the bucket.
 func (b *Bucket) Head(ctx context.Context, v Version) (*Object, error) {
 	resp, err := b.do(ctx, request{method: http.MethodHead, key: v.Key, query: v.readQuery()})
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package s3 is a client for any S3 store, with the operations that copy a bucket. It only signs with aws-sdk-go-v2,
-// whose listings separate versions from delete markers. It addresses buckets by path,
+// Package s3 is a client for any S3 store, with the operations that the commands and replication need. It only signs
+// with aws-sdk-go-v2, whose listings separate versions from delete markers. It addresses buckets by path,
 // streams bodies, and never retries a write: its callers first read what a failed one has left.
 package s3
 
@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -39,6 +40,9 @@ const (
 	maxDocument = 16 << 20
 	// maxUnaskedBody is the size of the largest body that is sent without waiting for 100 Continue.
 	maxUnaskedBody = 1 << 20
+
+	defaultRegion   = "us-east-1"
+	unsignedPayload = "UNSIGNED-PAYLOAD"
 )
 
 // Store is an S3 endpoint and its credentials.
@@ -51,6 +55,8 @@ type Store struct {
 	Credentials aws.Credentials
 	// ReadOnly refuses all requests but GET and HEAD.
 	ReadOnly bool
+	// NoStallTimeout leaves it to the Transport to end a request that makes no progress.
+	NoStallTimeout bool
 }
 
 // Bucket is a bucket of a store. It is safe for concurrent use.
@@ -61,12 +67,35 @@ type Bucket struct {
 	Header http.Header
 
 	signer *v4.Signer
-	region atomic.Pointer[string] // nil until the store has refused the default
+	region atomic.Pointer[string] // nil until the store has refused the default, or FindRegion has confirmed it
 }
 
 // Bucket returns a bucket. It sends no request.
 func (s *Store) Bucket(name string) *Bucket {
-	return &Bucket{Store: s, Name: name, Header: http.Header{}, signer: v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })}
+	return &Bucket{Store: s, Name: name, Header: http.Header{}, signer: NewSigner()}
+}
+
+// NewSigner returns the signer for requests to S3, which uses Signature Version 4.
+func NewSigner() *v4.Signer {
+	return v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
+}
+
+// Sign signs a request that is not sent by a Bucket. The signature does not cover the body.
+func Sign(req *http.Request, keys aws.Credentials, region string, now time.Time) error {
+	req.Header.Set("X-Amz-Content-Sha256", unsignedPayload)
+	return NewSigner().SignHTTP(req.Context(), keys, req, unsignedPayload, "s3", region, now)
+}
+
+// FindRegion learns the bucket's region, unless it is known. Other requests learn it when the store refuses them, and are
+// then sent again, but the body of an upload can be sent only once. If FindRegion fails, the region stays unknown.
+func (b *Bucket) FindRegion(ctx context.Context) {
+	if b.region.Load() != nil {
+		return
+	}
+	_, _, err := b.call(ctx, request{method: http.MethodHead})
+	if !IsTransient(err) { // the store names its region before it checks any right
+		b.region.CompareAndSwap(nil, new(defaultRegion))
+	}
 }
 
 // String returns the bucket's URL without the scheme.
@@ -77,9 +106,11 @@ func (b *Bucket) String() string {
 
 // RequestError is the error of a request.
 type RequestError struct {
-	Store       *Store
-	Method, URL string
-	Err         error
+	Store  *Store
+	Method string
+	// URL has only the parameters that name a subresource, and FullURL has all.
+	URL, FullURL string
+	Err          error
 }
 
 func (e *RequestError) Error() string { return fmt.Sprintf("%s %s: %v", e.Method, e.URL, e.Err) }
@@ -96,7 +127,7 @@ func (b *Bucket) failure(r request, err error) error {
 			address += "?" + name
 		}
 	}
-	return &RequestError{b.Store, r.method, address, err}
+	return &RequestError{Store: b.Store, Method: r.method, URL: address, FullURL: b.url(r), Err: err}
 }
 
 // Error is a refusal by a store.
@@ -174,13 +205,13 @@ type request struct {
 	header      http.Header
 	document    []byte
 	stream      io.Reader
-	length      int64 // of the stream
+	length      int64 // of the stream, or -1 if that is unknown
 }
 
 // do sends a request. Unless it fails, the caller closes the body.
 func (b *Bucket) do(ctx context.Context, r request) (*http.Response, error) {
 	region := b.region.Load()
-	resp, err := b.send(ctx, r, *cmp.Or(region, new("us-east-1")))
+	resp, err := b.send(ctx, r, *cmp.Or(region, new(defaultRegion)))
 	if e, ok := errors.AsType[*Error](err); ok && e.Region != "" && region == nil && r.stream == nil && e.Status != http.StatusMovedPermanently {
 		b.region.Store(&e.Region)
 		resp, err = b.send(ctx, r, e.Region)
@@ -195,12 +226,12 @@ func (b *Bucket) send(ctx context.Context, r request, region string) (*http.Resp
 	if b.ReadOnly && r.method != http.MethodGet && r.method != http.MethodHead {
 		return nil, errors.New("the store is opened for reading only")
 	}
-	ctx, w := watch(ctx)
+	ctx, w := watch(ctx, b.stallLimit())
 	req, err := b.newRequest(ctx, r, region)
 	if err != nil {
 		w.stop()
 		return nil, err
-	} else if req.ContentLength > 0 && r.stream != nil {
+	} else if req.ContentLength != 0 && r.stream != nil {
 		req.Body = io.NopCloser(&watchedBody{req.Body, w})
 	}
 	resp, err := b.Transport.RoundTrip(req)
@@ -218,16 +249,25 @@ func (b *Bucket) send(ctx context.Context, r request, region string) (*http.Resp
 	return nil, e
 }
 
-func (b *Bucket) newRequest(ctx context.Context, r request, region string) (*http.Request, error) {
-	path := "/" + swift.Quote(b.Name, "")
+func (b *Bucket) url(r request) string {
+	address := b.Endpoint + "/" + swift.Quote(b.Name, "")
 	if r.key != "" {
-		path += "/" + swift.QuotePath(r.key)
+		address += "/" + swift.QuotePath(r.key)
 	}
-	req, err := http.NewRequestWithContext(ctx, r.method, b.Endpoint+path+"?"+r.query.Encode(), bytes.NewReader(r.document))
+	switch len(r.query) {
+	case 0:
+		return address
+	case 1:
+		return address + "?" + strings.TrimSuffix(r.query.Encode(), "=") // a subresource has no value
+	}
+	return address + "?" + r.query.Encode()
+}
+
+func (b *Bucket) newRequest(ctx context.Context, r request, region string) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, r.method, b.url(r), bytes.NewReader(r.document))
 	if err != nil {
 		return nil, err
 	}
-	req.URL.ForceQuery = false
 	maps.Copy(req.Header, b.Header)
 	maps.Copy(req.Header, r.header)
 	sum := sha256.Sum256(r.document)
@@ -235,11 +275,11 @@ func (b *Bucket) newRequest(ctx context.Context, r request, region string) (*htt
 	if r.document != nil {
 		sum := md5.Sum(r.document)
 		req.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
-	} else if r.length > 0 {
-		req.Body, req.GetBody, req.ContentLength, digest = io.NopCloser(r.stream), nil, r.length, "UNSIGNED-PAYLOAD"
+	} else if r.length != 0 {
+		req.Body, req.GetBody, req.ContentLength, digest = io.NopCloser(r.stream), nil, r.length, unsignedPayload
 	}
 	req.Header.Set("X-Amz-Content-Sha256", digest)
-	if b.Credentials.HasKeys() {
+	if b.Credentials.AccessKeyID != "" { // an empty secret is a wrong one, and must not make the request anonymous
 		err = b.signer.SignHTTP(ctx, b.Credentials, req, digest, "s3", region, b.Clock.Now())
 	}
 	if req.Header.Set("User-Agent", "apus"); r.length > maxUnaskedBody {
@@ -301,15 +341,23 @@ func RootOf(document []byte) string {
 
 // watchdog cancels a request that stalls.
 type watchdog struct {
+	limit   time.Duration
 	timer   *time.Timer
 	cancel  context.CancelFunc
 	stalled atomic.Bool
 }
 
-func watch(ctx context.Context) (context.Context, *watchdog) {
-	w := &watchdog{}
+func (s *Store) stallLimit() time.Duration {
+	if s.NoStallTimeout {
+		return math.MaxInt64
+	}
+	return stallTimeout
+}
+
+func watch(ctx context.Context, limit time.Duration) (context.Context, *watchdog) {
+	w := &watchdog{limit: limit}
 	ctx, w.cancel = context.WithCancel(ctx)
-	w.timer = time.AfterFunc(stallTimeout, func() {
+	w.timer = time.AfterFunc(limit, func() {
 		w.stalled.Store(true)
 		w.cancel()
 	})
@@ -323,7 +371,7 @@ func (w *watchdog) stop() {
 
 func (w *watchdog) explain(err error) error {
 	if w.stalled.Load() {
-		err = fmt.Errorf("no data for %v", stallTimeout)
+		err = fmt.Errorf("no data for %v", w.limit)
 	}
 	return connectionError{err}
 }
@@ -336,7 +384,7 @@ type watchedBody struct {
 
 func (b *watchedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if b.timer.Reset(stallTimeout); err != nil && err != io.EOF {
+	if b.timer.Reset(b.limit); err != nil && err != io.EOF {
 		err = b.explain(err)
 	}
 	return n, err
