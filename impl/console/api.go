@@ -13,8 +13,9 @@ import (
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
+	"apus/impl/client/iamclient"
+	"apus/impl/client/s3"
 	"apus/impl/s3/iamapi"
 	"apus/impl/swift"
 	"apus/impl/web"
@@ -59,8 +60,8 @@ func (v *visit) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: resp.Status, Header: resp.Header, Body: resp.Body}, nil
 }
 
-func (v *visit) iam() *iamapi.Client {
-	return &iamapi.Client{Endpoint: ownEndpoint, HTTP: &http.Client{Transport: v}, Clock: v.env.Host.Clock, Credentials: v.session.keys}
+func (v *visit) iam() *iamclient.Client {
+	return &iamclient.Client{Endpoint: ownEndpoint, HTTP: &http.Client{Transport: v}, Clock: v.env.Host.Clock, Credentials: v.session.keys}
 }
 
 // call performs an action of IAM or STS.
@@ -124,10 +125,6 @@ func (r s3Request) build(endpoint string) (*http.Request, error) {
 	return req, nil
 }
 
-func signer() *v4.Signer {
-	return v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-}
-
 func (v *visit) credentials() aws.Credentials {
 	keys := v.session.keys
 	return aws.Credentials{AccessKeyID: keys.AccessKeyID, SecretAccessKey: keys.SecretAccessKey, SessionToken: keys.SessionToken}
@@ -139,8 +136,7 @@ func (v *visit) open(r s3Request) (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set("X-Amz-Content-Sha256", unsigned)
-	if err := signer().SignHTTP(v.ctx, v.credentials(), req, unsigned, "s3", v.region, v.now()); err != nil {
+	if err := s3.Sign(req, v.credentials(), v.region, v.now()); err != nil {
 		return nil, err
 	}
 	resp := v.send(req)
@@ -197,15 +193,14 @@ func (v *visit) setting(subresource string, doc any) error {
 }
 
 // put replaces a setting of the subject with the XML of doc.
-func (v *visit) put(subresource, root string, doc any) error {
-	var text strings.Builder
-	e := xml.NewEncoder(&text)
-	if err := e.EncodeElement(doc, xml.StartElement{Name: xml.Name{Local: root}}); err != nil {
+func (v *visit) put(subresource string, doc any) error {
+	text, err := xml.Marshal(doc)
+	if err != nil {
 		return err
 	}
 	r := v.subject(http.MethodPut, subresource)
-	r.document = text.String()
-	_, err := v.s3(r, nil)
+	r.document = string(text)
+	_, err = v.s3(r, nil)
 	return err
 }
 

@@ -2,7 +2,6 @@ package mc
 
 import (
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -10,7 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"apus/impl/client/s3"
 	"apus/impl/lib/textfile"
+	"apus/impl/s3/anonymous"
 )
 
 func (s *session) makeBuckets(ctx context.Context, args []string) error {
@@ -29,23 +30,27 @@ func (s *session) makeBuckets(ctx context.Context, args []string) error {
 
 // makeBucket creates a bucket and, if the target has a key, an empty object that stands for a directory.
 func (s *session) makeBucket(ctx context.Context, t target) error {
-	bucket, create := t.at(""), request{method: http.MethodPut}
-	if s.locks {
-		create.header = http.Header{"X-Amz-Bucket-Object-Lock-Enabled": {"true"}}
-	}
-	_, err := bucket.call(ctx, request{method: http.MethodHead}, nil)
-	if err != nil {
-		_, err = bucket.call(ctx, create, nil)
+	bucket := t.at("")
+	if _, err := t.s3.Head(ctx, s3.Version{}); err != nil {
+		header := http.Header{}
+		if s.locks {
+			header.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
+		}
+		if err := t.s3.Create(ctx, header); err != nil {
+			return bucket.explain(err)
+		}
 	} else if !s.mayExist && t.key == "" {
 		return fmt.Errorf("the bucket %s exists already; --ignore-existing accepts that", t)
 	}
-	if err == nil && s.versioned {
-		err = bucket.setVersioning(ctx, "Enabled")
+	if s.versioned {
+		if err := t.s3.SetVersioning(ctx, "Enabled"); err != nil {
+			return bucket.explain(err)
+		}
 	}
-	if err == nil && t.key != "" {
-		_, err = t.at(asDirectory(t.key)).call(ctx, request{method: http.MethodPut}, nil)
+	if t.key == "" {
+		return nil
 	}
-	return err
+	return t.at(asDirectory(t.key)).upload(ctx, nil, 0, "")
 }
 
 func versioning(status string) func(*session, context.Context, []string) error {
@@ -55,74 +60,13 @@ func versioning(status string) func(*session, context.Context, []string) error {
 			err = usagef("%q is not a bucket; versioning applies to all its keys", args[0])
 		}
 		if err == nil {
-			err = t.setVersioning(ctx, status)
+			err = t.explain(t.s3.SetVersioning(ctx, status))
 		}
 		if err == nil {
 			s.report(nil, "%s versioning is %s", args[0], strings.ToLower(status))
 		}
 		return err
 	}
-}
-
-func (t target) setVersioning(ctx context.Context, status string) error {
-	body := "<VersioningConfiguration><Status>" + status + "</Status></VersioningConfiguration>"
-	_, err := t.call(ctx, request{method: http.MethodPut, subresource: "versioning"}, []byte(body))
-	return err
-}
-
-// Policy is a bucket policy.
-type Policy struct {
-	Statement []map[string]any
-	Version   string
-}
-
-// Grant lets everyone read or write the keys with a prefix. It replaces an earlier grant for that prefix.
-func (p *Policy) Grant(bucket, prefix string, read, write bool) {
-	type object = map[string]any
-	id := "mc" + hex.EncodeToString([]byte(prefix)) + "x"
-	p.Version = "2012-10-17"
-	p.Statement = slices.DeleteFunc(p.Statement, func(s object) bool { return strings.HasPrefix(fmt.Sprint(s["Sid"]), id) })
-	allow := func(resource string, actions ...string) object {
-		s := object{"Effect": "Allow", "Principal": object{"AWS": []string{"*"}}, "Action": actions, "Resource": []string{"arn:aws:s3:::" + resource}}
-		if prefix != "" {
-			s["Sid"] = id + map[bool]string{true: "Bucket", false: "Objects"}[resource == bucket]
-		}
-		p.Statement = append(p.Statement, s)
-		return s
-	}
-	var onBucket, onObjects []string
-	if read {
-		onBucket, onObjects = append(onBucket, "s3:ListBucket"), append(onObjects, "s3:GetObject")
-	}
-	if write {
-		onObjects = append(onObjects, "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts")
-	}
-	switch {
-	case !read && !write:
-		return
-	case prefix == "" && write:
-		onBucket = append(onBucket, "s3:ListBucketMultipartUploads")
-		fallthrough
-	case prefix == "":
-		allow(bucket, append([]string{"s3:GetBucketLocation"}, onBucket...)...)
-	case read:
-		allow(bucket, onBucket...)["Condition"] = object{"StringLike": object{"s3:prefix": []string{prefix + "*"}}}
-	}
-	allow(bucket+"/"+prefix+"*", onObjects...)
-}
-
-// overlap returns a prefix for which the policy allows something, and that has keys in common with another.
-func (p *Policy) overlap(bucket, prefix string) (other string, found bool) {
-	for _, s := range p.Statement {
-		resources, _ := s["Resource"].([]any)
-		for _, r := range append(resources, s["Resource"]) {
-			other, ok := strings.CutPrefix(fmt.Sprint(r), "arn:aws:s3:::"+bucket+"/")
-			if other = strings.TrimSuffix(other, "*"); ok && s["Effect"] == "Allow" && (strings.HasPrefix(other, prefix) || strings.HasPrefix(prefix, other)) {
-				return other, true
-			}
-		}
-	}
-	return "", false
 }
 
 // setAnonymous replaces the policy of a bucket, or the part of it for one prefix.
@@ -135,27 +79,27 @@ func (s *session) setAnonymous(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	var p Policy
+	var p anonymous.Policy
 	bucket, prefix := t.at(""), strings.TrimSuffix(t.key, "*")
 	if strings.ContainsAny(prefix, "*?$") {
 		return usagef("the prefix %q has *, ? or $, which would match other keys in a policy; choose another", prefix)
 	} else if prefix != "" {
-		text, err := bucket.call(ctx, request{method: http.MethodGet, subresource: "policy"}, nil)
+		text, err := bucket.setting(ctx, "policy")
 		if err == nil {
 			err = json.Unmarshal(text, &p)
 		}
-		if err != nil && !hasCode(err, "NoSuchBucketPolicy") {
+		if err != nil && !s3.HasCode(err, "NoSuchBucketPolicy") {
 			return err
 		}
 	}
 	read, write := access == "download" || access == "public", access == "upload" || access == "public"
 	p.Grant(t.bucket, prefix, read, write)
-	if open, ok := p.overlap(t.bucket, prefix); ok && !read && !write {
+	if open, ok := p.Overlap(t.bucket, prefix); ok && !read && !write {
 		return fmt.Errorf("%s would stay open through the access to %s; set that to none", t, t.at(open))
 	} else if len(p.Statement) == 0 {
-		_, err = bucket.call(ctx, request{method: http.MethodDelete, subresource: "policy"}, nil)
+		err = bucket.setSetting(ctx, "policy", nil)
 	} else {
-		_, err = bucket.call(ctx, request{method: http.MethodPut, subresource: "policy"}, p.Encode())
+		err = bucket.setSetting(ctx, "policy", p.Encode())
 	}
 	if err == nil {
 		s.report(nil, "Access permission for `%s` is set to `%s`", args[1], access)
@@ -170,7 +114,7 @@ func (s *session) setPolicyFile(ctx context.Context, args []string) error {
 	}
 	t, err := s.wholeBucket(ctx, args[1])
 	if err == nil {
-		_, err = t.call(ctx, request{method: http.MethodPut, subresource: "policy"}, text)
+		err = t.setSetting(ctx, "policy", text)
 	}
 	if err == nil {
 		s.report(fields{"bucket": args[1]}, "Access permission for `%s` is set from `%s`", args[1], args[0])
@@ -196,18 +140,12 @@ func (s *session) showBucketPolicy(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	text, err := t.call(ctx, request{method: http.MethodGet, subresource: "policy"}, nil)
-	if hasCode(err, "NoSuchBucketPolicy") {
+	text, err := t.setting(ctx, "policy")
+	if s3.HasCode(err, "NoSuchBucketPolicy") {
 		text, err = []byte("{}"), nil
 	}
 	if err == nil {
 		s.show(fields{"bucket": args[0], "anonymous": json.RawMessage(text)}, "%s", text)
 	}
 	return err
-}
-
-// Encode returns the policy in JSON.
-func (p *Policy) Encode() []byte {
-	text, _ := json.Marshal(p) // it holds only values that JSON has
-	return text
 }

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 
+	"apus/impl/s3/bucketconfig"
+	"apus/impl/s3/document"
 	"apus/impl/s3/imports"
 	"apus/impl/s3/replication"
 	"apus/impl/swift"
@@ -18,9 +20,21 @@ func (b *Bucket) Create(ctx context.Context, h http.Header) error {
 	return err
 }
 
-// Setting returns the document of a subresource, such as "cors". It is nil if the bucket has none, or the store lacks the feature.
-func (b *Bucket) Setting(ctx context.Context, name string) ([]byte, error) {
+// Remove deletes the bucket, which must be empty.
+func (b *Bucket) Remove(ctx context.Context) error {
+	_, _, err := b.call(ctx, request{method: http.MethodDelete})
+	return err
+}
+
+// Subresource returns the document of a subresource, such as "cors". Every refusal is an error.
+func (b *Bucket) Subresource(ctx context.Context, name string) ([]byte, error) {
 	_, body, err := b.call(ctx, request{method: http.MethodGet, query: url.Values{name: {""}}})
+	return body, err
+}
+
+// Setting is like Subresource, but returns nil if the bucket lacks the setting, or the store lacks the feature.
+func (b *Bucket) Setting(ctx context.Context, name string) ([]byte, error) {
+	body, err := b.Subresource(ctx, name)
 	switch status := Status(err); {
 	case HasCode(err, "NoSuchBucket"), name == "policy" && status == http.StatusMethodNotAllowed: // Amazon shows it only to the owner's account
 		return nil, err
@@ -33,9 +47,9 @@ func (b *Bucket) Setting(ctx context.Context, name string) ([]byte, error) {
 }
 
 // SetSetting replaces the document of a subresource, or deletes it if the new one is nil.
-func (b *Bucket) SetSetting(ctx context.Context, name string, document []byte) error {
-	r := request{method: http.MethodPut, query: url.Values{name: {""}}, document: document}
-	if document == nil {
+func (b *Bucket) SetSetting(ctx context.Context, name string, text []byte) error {
+	r := request{method: http.MethodPut, query: url.Values{name: {""}}, document: text}
+	if text == nil {
 		r.method = http.MethodDelete
 	}
 	_, _, err := b.call(ctx, r)
@@ -49,14 +63,20 @@ func (b *Bucket) Versioning(ctx context.Context, h http.Header) (status string, 
 	if err != nil {
 		return "", nil, err
 	}
-	var doc struct {
-		XMLName xml.Name `xml:"VersioningConfiguration"`
-		Status  string
-	}
-	if xml.Unmarshal(body, &doc) != nil {
+	var doc bucketconfig.Versioning
+	if document.Unmarshal(body, &doc) != nil {
 		return "", nil, b.failure(r, errors.New("the response is no VersioningConfiguration of S3"))
 	}
 	return doc.Status, h, nil
+}
+
+// SetVersioning sets the status of the bucket's versioning, which is "Enabled" or "Suspended".
+func (b *Bucket) SetVersioning(ctx context.Context, status string) error {
+	text, err := xml.Marshal(bucketconfig.Versioning{Status: status})
+	if err != nil {
+		return err
+	}
+	return b.SetSetting(ctx, "versioning", text)
 }
 
 // The remaining methods use the extensions of packages imports and replication, which only apus has.

@@ -20,6 +20,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/client/iamclient"
 	"apus/impl/daemon"
 	"apus/impl/host"
 	"apus/impl/journal"
@@ -155,7 +156,7 @@ func (w *World) setUp(hook net.Addr) {
 
 // Call performs an action of IAM, and decodes its JSON into out, unless that is nil.
 func (w *World) Call(keys iamapi.Credentials, out any, action string, params ...string) error {
-	api := iamapi.Client{Endpoint: w.Swift[0].BaseURL, HTTP: w.Swift[0].HTTP, Clock: w.Cluster.Host(0).Clock, Credentials: keys}
+	api := iamclient.Client{Endpoint: w.Swift[0].BaseURL, HTTP: w.Swift[0].HTTP, Clock: w.Cluster.Host(0).Clock, Credentials: keys}
 	r, err := api.Call(w.Ctx, action, params...)
 	if err != nil || out == nil {
 		return err
