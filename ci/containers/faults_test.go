@@ -26,7 +26,7 @@ import (
 	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/model"
-	"apus/sim/scenario"
+	"apus/sim/scenario/harness"
 	"apus/sim/workload"
 )
 
@@ -232,7 +232,7 @@ func (r *faultRun) runChecks(ctx context.Context, strict bool) (check.Report, er
 		}
 		r.seen.Records = append(r.seen.Records, records...)
 		for _, disk := range n.Devices {
-			if err := scenario.Databases(ctx, h, hasher, model.Device{Node: n.Name, Disk: disk}, filepath.Join(root, disk), r.seen); err != nil {
+			if err := harness.Databases(ctx, h, hasher, model.Device{Node: n.Name, Disk: disk}, filepath.Join(root, disk), r.seen); err != nil {
 				return nil, err
 			}
 		}

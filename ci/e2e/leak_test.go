@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"apus/impl/host/real"
-	"apus/sim/scenario"
+	"apus/sim/scenario/api"
 )
 
 // leakTimeout is the time within which all resources of a request must be released.
@@ -36,7 +36,7 @@ func TestAbortedRequestsLeakNothing(t *testing.T) {
 	defer cancel()
 	net := real.New("client", slog.New(slog.DiscardHandler)).Net
 	seen := 0
-	err := scenario.EarlyEnds(ctx, net, a.base(t), func(name string) error {
+	err := api.EarlyEnds(ctx, net, a.base(t), func(name string) error {
 		for begun := time.Now(); ; {
 			held := append(sockets(t, a.PID, ports), files(t, a.PID, dir)...)
 			seen += len(held)

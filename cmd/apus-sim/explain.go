@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"apus/sim/engine"
-	"apus/sim/scenario"
+	"apus/sim/scenario/harness"
 	"apus/sim/trace"
 )
 
@@ -38,7 +38,7 @@ for a browser, and as trace.json, for https://ui.perfetto.dev.`,
 			if err := explain(cmd.OutOrStdout(), &result); err != nil {
 				return err
 			}
-			for _, name := range []string{scenario.TimelineArtifact, scenario.TraceArtifact} {
+			for _, name := range []string{harness.TimelineArtifact, harness.TraceArtifact} {
 				fmt.Fprintln(cmd.OutOrStdout(), filepath.Join(dir, name))
 			}
 			return nil

@@ -14,7 +14,7 @@ import (
 	"apus/sim/cover"
 	"apus/sim/engine"
 	"apus/sim/explore"
-	"apus/sim/scenario"
+	"apus/sim/scenario/harness"
 )
 
 func exploreCommand(s *settings) *cobra.Command {
@@ -146,7 +146,7 @@ func (e *exploration) round(ctx context.Context, farm *engine.Farm) error {
 	}
 	err = farm.Run(ctx, jobs, func(result engine.Result) {
 		e.record(result)
-		r := explore.Run{Seed: result.Seed, Plan: result.Options[scenario.PlanOption], Vary: result.Options[explore.VaryOption]}
+		r := explore.Run{Seed: result.Seed, Plan: result.Options[harness.PlanOption], Vary: result.Options[explore.VaryOption]}
 		reached[r] = features{e.coverageMarks(&result), result.Blocks}
 	})
 	if err != nil {
@@ -182,15 +182,15 @@ func (e *exploration) job(r explore.Run) engine.Job {
 	case slices.Contains(e.s.registry[job.Scenario].Options, explore.VaryOption):
 		return job
 	}
-	return withOptions(job, scenario.PlanOption, r.Plan)
+	return withOptions(job, harness.PlanOption, r.Plan)
 }
 
 // record saves a failed run in a directory named after its run number, since several runs may
 // share a seed.
 func (e *exploration) record(result engine.Result) {
 	dir := jobDir(filepath.Join(e.dir, fmt.Sprintf("explored-%d", e.sum.seeds+1)), result.Job)
-	file := filepath.Join(dir, scenario.PlanArtifact)
-	e.findings.record(e.s.withFiles(map[string]string{scenario.PlanOption: file}), dir, result)
+	file := filepath.Join(dir, harness.PlanArtifact)
+	e.findings.record(e.s.withFiles(map[string]string{harness.PlanOption: file}), dir, result)
 }
 
 // coverageMarks returns the coverage marks that a run hit.

@@ -18,6 +18,7 @@ import (
 	"apus/faults/budget"
 	"apus/sim/engine"
 	"apus/sim/scenario"
+	"apus/sim/scenario/harness"
 
 	"github.com/stretchr/testify/require"
 )
@@ -38,11 +39,11 @@ var testScenarios = func() registry {
 	for name, run := range testRuns {
 		all[name] = &scenario.Entry{Doc: "a test", Run: run}
 	}
-	all["violates"].Options = []string{scenario.PlanOption, scenario.ScriptOption}
+	all["violates"].Options = []string{harness.PlanOption, harness.ScriptOption}
 	all["violates"].Settle = func(w *engine.World) (map[string]string, error) {
 		options := map[string]string{
-			scenario.PlanOption:   "at 1s kill node1\nat 2s kill node2\nat 3s kill node3\nat 4s kill node4\n",
-			scenario.ScriptOption: `{"seed":2,"timeout":1,"setup":[],"clients":[[{"n":0,"kind":"object-get"}],[{"n":0,"kind":"object-put"}]]}`,
+			harness.PlanOption:   "at 1s kill node1\nat 2s kill node2\nat 3s kill node3\nat 4s kill node4\n",
+			harness.ScriptOption: `{"seed":2,"timeout":1,"setup":[],"clients":[[{"n":0,"kind":"object-get"}],[{"n":0,"kind":"object-put"}]]}`,
 		}
 		maps.Copy(options, w.Options)
 		return options, nil
@@ -53,14 +54,14 @@ var testScenarios = func() registry {
 	}
 	all["selects"].Options = []string{engine.PartsOption, "match"}
 	all["varies"].Options = []string{"vary"}
-	all["wanders"].Options = []string{scenario.PlanOption}
+	all["wanders"].Options = []string{harness.PlanOption}
 	all["wanders"].Settle = func(w *engine.World) (map[string]string, error) {
-		options := map[string]string{scenario.PlanOption: fmt.Sprintf("at %ds kill node1\n", w.Seed%60)}
+		options := map[string]string{harness.PlanOption: fmt.Sprintf("at %ds kill node1\n", w.Seed%60)}
 		maps.Copy(options, w.Options)
 		return options, nil
 	}
-	all["wanders"].Ground = func(*engine.World) scenario.Ground {
-		return scenario.Ground{Topology: budget.Topology{{Name: "node1", Zone: 1}}, Length: time.Minute}
+	all["wanders"].Ground = func(*engine.World) harness.Ground {
+		return harness.Ground{Topology: budget.Topology{{Name: "node1", Zone: 1}}, Length: time.Minute}
 	}
 	return all
 }()
@@ -73,7 +74,7 @@ var testRuns = map[string]engine.Scenario{
 		return &engine.Report{Requests: 3, Checks: 2, Faults: map[string]int{"sloth": 1}}, nil
 	},
 	"violates": func(_ context.Context, w *engine.World) (*engine.Report, error) {
-		plan := w.Options[scenario.PlanOption]
+		plan := w.Options[harness.PlanOption]
 		report := &engine.Report{}
 		if w.Seed%2 == 0 && strings.Contains(plan, "node3") {
 			report.Violations = []engine.Violation{{Check: "no lie", Message: "it lied", Detail: "twice"}}
@@ -82,7 +83,7 @@ var testRuns = map[string]engine.Scenario{
 	},
 	// Each number of faults hits a different coverage mark, and four faults cause a violation.
 	"wanders": func(_ context.Context, w *engine.World) (*engine.Report, error) {
-		faults := strings.Count(w.Options[scenario.PlanOption], "\n")
+		faults := strings.Count(w.Options[harness.PlanOption], "\n")
 		w.Mark(scenario.Places()[faults].Name)
 		report := &engine.Report{}
 		if faults == 4 {
@@ -230,7 +231,7 @@ func TestExplainWritesTimeline(t *testing.T) {
 		out, err := simulate(t, "explain", "2", "--scenario", name, "--out", dir)
 		require.NoError(t, err)
 		require.Contains(t, out, want)
-		page, err := os.ReadFile(filepath.Join(dir, "seed-2", scenario.TimelineArtifact))
+		page, err := os.ReadFile(filepath.Join(dir, "seed-2", harness.TimelineArtifact))
 		require.NoError(t, err)
 		require.Contains(t, string(page), "Why it fails")
 		require.Contains(t, string(page), want)
@@ -245,7 +246,7 @@ func TestShrinkFindsRelevantFault(t *testing.T) {
 	require.NotContains(t, out, "kill node2")
 	require.Contains(t, out, "shrink: ")
 	require.Contains(t, out, "nothing more can be left out")
-	small, err := os.ReadFile(filepath.Join(dir, "seed-2", "small", scenario.PlanArtifact))
+	small, err := os.ReadFile(filepath.Join(dir, "seed-2", "small", harness.PlanArtifact))
 	require.NoError(t, err)
 	require.Regexp(t, `^at \S+ kill node3\n$`, string(small))
 	_, err = simulate(t, "shrink", "1", "--scenario", "violates", "--out", dir)
@@ -403,12 +404,12 @@ func TestOwnInputsGiveTheSameRun(t *testing.T) {
 		job := engine.Job{Scenario: scenario.Mix, Seed: seed * scenario.Stride}
 		generated, err := all.resolveJob(job)
 		require.NoError(t, err)
-		if generated.Options[scenario.PlanOption] == "" && generated.Options[scenario.ScriptOption] == "" {
+		if generated.Options[harness.PlanOption] == "" && generated.Options[harness.ScriptOption] == "" {
 			continue
 		}
 		job.Options = map[string]string{
-			scenario.PlanOption:   "\ufeff# kept\r\n" + strings.ReplaceAll(generated.Options[scenario.PlanOption], "\n", "\r\n"),
-			scenario.ScriptOption: generated.Options[scenario.ScriptOption],
+			harness.PlanOption:   "\ufeff# kept\r\n" + strings.ReplaceAll(generated.Options[harness.PlanOption], "\n", "\r\n"),
+			harness.ScriptOption: generated.Options[harness.ScriptOption],
 		}
 		again, err := all.resolveJob(job)
 		require.NoError(t, err)

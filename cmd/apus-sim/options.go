@@ -14,7 +14,7 @@ import (
 	"apus/faults/nemesis"
 	"apus/faults/plan"
 	"apus/impl/lib/textfile"
-	"apus/sim/scenario"
+	"apus/sim/scenario/harness"
 	"apus/sim/workload"
 )
 
@@ -122,7 +122,7 @@ func checkScript(text string) error {
 
 func (o *options) flags(f *pflag.FlagSet) {
 	f.VarP(o, "option", "o", "scenario option, name=value or name=@file; may be repeated")
-	f.Var(shorthand{o, scenario.ProfileOption, false, checkProfile}, "profile", "fault profile for the random plan; shorthand for -o profile=; see apus-sim faults")
-	f.Var(shorthand{o, scenario.PlanOption, true, checkPlan}, "plan", "fault plan to run instead of a random one; shorthand for -o plan=@file")
-	f.Var(shorthand{o, scenario.ScriptOption, true, checkScript}, "script", "workload to run instead of a random one; shorthand for -o script=@file")
+	f.Var(shorthand{o, harness.ProfileOption, false, checkProfile}, "profile", "fault profile for the random plan; shorthand for -o profile=; see apus-sim faults")
+	f.Var(shorthand{o, harness.PlanOption, true, checkPlan}, "plan", "fault plan to run instead of a random one; shorthand for -o plan=@file")
+	f.Var(shorthand{o, harness.ScriptOption, true, checkScript}, "script", "workload to run instead of a random one; shorthand for -o script=@file")
 }

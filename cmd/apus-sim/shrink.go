@@ -19,7 +19,7 @@ import (
 	"apus/faults/plan"
 	"apus/sim/engine"
 	"apus/sim/model"
-	"apus/sim/scenario"
+	"apus/sim/scenario/harness"
 	"apus/sim/shrink"
 	"apus/sim/workload"
 )
@@ -195,12 +195,12 @@ func (sh *shrinker) originalCase(ctx context.Context, result *engine.Result) (sh
 	if err != nil {
 		return shrink.Case{}, err
 	}
-	if _, given := job.Options[scenario.ScriptOption]; given {
+	if _, given := job.Options[harness.ScriptOption]; given {
 		c, err := caseOf(job)
 		if err != nil || result.Report == nil {
 			return c, err
 		}
-		err = loadArtifact(result, scenario.HistoryArtifact, func(text io.Reader) error {
+		err = loadArtifact(result, harness.HistoryArtifact, func(text io.Reader) error {
 			h, err := model.Load(text)
 			if err == nil {
 				c.Took = stepDurations(c.Script, h)
@@ -228,8 +228,8 @@ func (sh *shrinker) originalCase(ctx context.Context, result *engine.Result) (sh
 // caseOf extracts the case from a job's options.
 func caseOf(job engine.Job) (c shrink.Case, err error) {
 	c.Seed = job.Seed
-	if script, given := job.Options[scenario.ScriptOption]; given {
-		if c.Plan, err = plan.Parse(job.Options[scenario.PlanOption]); err != nil {
+	if script, given := job.Options[harness.ScriptOption]; given {
+		if c.Plan, err = plan.Parse(job.Options[harness.PlanOption]); err != nil {
 			return c, err
 		}
 		c.Script, err = workload.Load(strings.NewReader(script))
@@ -262,7 +262,7 @@ func (sh *shrinker) failsSameCheck(result *engine.Result) bool {
 
 // inputFiles maps the options that make up a case to their file names.
 var inputFiles = map[string]string{
-	scenario.PlanOption: scenario.PlanArtifact, scenario.ScriptOption: scenario.ScriptArtifact, engine.PartsOption: engine.PartsArtifact,
+	harness.PlanOption: harness.PlanArtifact, harness.ScriptOption: harness.ScriptArtifact, engine.PartsOption: engine.PartsArtifact,
 }
 
 // jobOf returns the job that runs a case.
@@ -274,7 +274,7 @@ func (sh *shrinker) jobOf(c shrink.Case) (engine.Job, error) {
 	if err := c.Script.Save(&script); err != nil {
 		return engine.Job{}, err
 	}
-	return withOptions(sh.job, scenario.PlanOption, c.Plan.String(), scenario.ScriptOption, script.String()), nil
+	return withOptions(sh.job, harness.PlanOption, c.Plan.String(), harness.ScriptOption, script.String()), nil
 }
 
 // save replaces the saved case with a smaller failing one, so that it can be replayed and the
@@ -362,7 +362,7 @@ func (sh *shrinker) printCase(out io.Writer, c shrink.Case) {
 	if more := len(lines) - maxCaseLines; more > 0 {
 		fmt.Fprintf(out, "and %d more, see %s\n", more, sh.dir)
 	}
-	fmt.Fprintln(out, filepath.Join(sh.dir, scenario.TimelineArtifact))
+	fmt.Fprintln(out, filepath.Join(sh.dir, harness.TimelineArtifact))
 }
 
 // withOptions returns job with additional options, given as alternating names and values.

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/sim/engine"
-	"apus/sim/scenario"
+	"apus/sim/scenario/harness"
 )
 
 // Every scenario consists of a plan and a script, or of named parts that can be omitted.
@@ -16,11 +16,11 @@ func TestEveryScenarioCanBeShrunk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			job, err := all.resolveJob(engine.Job{Scenario: name, Seed: 1})
 			require.NoError(t, err)
-			if _, given := job.Options[scenario.ScriptOption]; given {
+			if _, given := job.Options[harness.ScriptOption]; given {
 				c, err := caseOf(job)
 				require.NoError(t, err)
 				require.NotEmpty(t, c.Script.Count())
-				require.Contains(t, known.Options, scenario.PlanOption)
+				require.Contains(t, known.Options, harness.PlanOption)
 				return
 			}
 			require.Contains(t, known.Options, engine.PartsOption)

@@ -12,7 +12,7 @@ import (
 
 	"apus/sim/engine"
 	"apus/sim/model"
-	"apus/sim/scenario"
+	"apus/sim/scenario/harness"
 	"apus/sim/trace"
 )
 
@@ -23,10 +23,10 @@ func timelineInput(r *engine.Result, replay string) (in trace.Input, err error) 
 		return in, err
 	}
 	return in, errors.Join(
-		loadArtifact(r, scenario.HistoryArtifact, func(text io.Reader) (err error) { in.History, err = model.Load(text); return err }),
-		loadArtifact(r, scenario.NodeArtifact, func(text io.Reader) (err error) { in.NodeHistory, err = model.LoadNode(text); return err }),
+		loadArtifact(r, harness.HistoryArtifact, func(text io.Reader) (err error) { in.History, err = model.Load(text); return err }),
+		loadArtifact(r, harness.NodeArtifact, func(text io.Reader) (err error) { in.NodeHistory, err = model.LoadNode(text); return err }),
 		loadArtifact(r, trace.RequestsArtifact, func(text io.Reader) error { return json.NewDecoder(text).Decode(&in.Requests) }),
-		loadArtifact(r, scenario.PicturesArtifact, func(text io.Reader) error { return json.NewDecoder(text).Decode(&in.Pictures) }),
+		loadArtifact(r, harness.PicturesArtifact, func(text io.Reader) error { return json.NewDecoder(text).Decode(&in.Pictures) }),
 	)
 }
 
@@ -80,7 +80,7 @@ func renderFiles(r *engine.Result, replay string) (files map[string][]byte, err 
 		files[name+".log"] = text
 	}
 	for name, write := range map[string]func(io.Writer, trace.Input) error{
-		scenario.TimelineArtifact: trace.HTML, scenario.TraceArtifact: trace.Chrome,
+		harness.TimelineArtifact: trace.HTML, harness.TraceArtifact: trace.Chrome,
 	} {
 		var b bytes.Buffer
 		if err := write(&b, in); err != nil {

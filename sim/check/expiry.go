@@ -17,6 +17,9 @@ import (
 // request with X-Open-Expired still sees it. A POST replaces the expiry time along with all
 // other metadata. Versions have no expiry time; only the links to them do.
 
+// QueueAccount is the account in which Swift queues objects that will expire.
+const QueueAccount = ".expiring_objects"
+
 // expires returns inclusive bounds, in Unix seconds, on the expiry time set by the write o. ok
 // is false if o sets none.
 func expires(o *model.Op, facts *model.Facts) (low, high int64, ok bool) {

@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"fmt"
 	"hash/fnv"
 	"maps"
 	"math/bits"
@@ -91,24 +90,6 @@ func (s OpSet) String() string {
 		}
 	}
 	return strings.Join(out, ",")
-}
-
-// ParseOps parses the output of String, and the group names "all", "persistent" and "fsync"
-// (sync, syncdir and syncall).
-func ParseOps(list string) (OpSet, error) {
-	groups := map[string]OpSet{"all": OpAll, "persistent": OpPersistent, "fsync": OpSync | OpSyncDir | OpSyncAll}
-	for i, name := range opNames {
-		groups[name] = 1 << i
-	}
-	var out OpSet
-	for name := range strings.SplitSeq(list, ",") {
-		set, ok := groups[strings.TrimSpace(name)]
-		if !ok {
-			return 0, fmt.Errorf("unknown disk operation %q", name)
-		}
-		out |= set
-	}
-	return out, nil
 }
 
 // block identifies a page of a file by numbers that survive a power cut.

@@ -16,6 +16,7 @@ import (
 	"apus/faults/plan"
 	"apus/sim/engine"
 	"apus/sim/scenario"
+	"apus/sim/scenario/harness"
 )
 
 // VaryOption is the scenario option whose value is a comma-separated list of numbers, each of
@@ -100,7 +101,7 @@ func (s *Search) nextRun(rng *rand.Rand) (Run, error) {
 	case !mutate:
 		seed := s.nextSeed()
 		options, err := s.entry.Settle(engine.NewWorld(seed))
-		return Run{Seed: seed, Plan: options[scenario.PlanOption]}, err
+		return Run{Seed: seed, Plan: options[harness.PlanOption]}, err
 	}
 	p, err := plan.Parse(from.Plan)
 	if err != nil {

@@ -54,20 +54,6 @@ func (n *Network) Conns() []ConnInfo {
 	return infos
 }
 
-// Listeners lists the open listeners as "ip:port process", sorted.
-func (n *Network) Listeners() []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	var found []string
-	for _, m := range n.mu.machines {
-		for _, l := range m.ports {
-			found = append(found, l.addr.String()+" "+l.proc.name)
-		}
-	}
-	slices.Sort(found)
-	return found
-}
-
 func (n *Network) connsLocked() []*connection {
 	ids := slices.Sorted(maps.Keys(n.mu.conns))
 	conns := make([]*connection, len(ids))

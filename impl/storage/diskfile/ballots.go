@@ -2,7 +2,6 @@ package diskfile
 
 import (
 	"cmp"
-	"crypto/rand"
 	"errors"
 	"io"
 	"path"
@@ -303,9 +302,6 @@ func (d *Device) DiscardBallots(p *policy.Policy, partition uint32, power int) e
 		return t.discard(ballotsName{partition: partition})
 	}))
 }
-
-// NewIncarnation returns a random incarnation ID for a device's voting state.
-func NewIncarnation() string { return rand.Text() }
 
 // readBallots reads a ballots file. It needs no lock, because a line is either complete or
 // ignored.

@@ -379,7 +379,7 @@ func TestWriteEachOperationFails(t *testing.T) {
 			for range 8 {
 				after := disk.NewMachine(n)
 				after.Mount("/", disk.New("root", rand.New(rand.NewPCG(1, 3)), disk.Config{}))
-				after.Mount(dir, d.Glimpse(disk.RandomSubset))
+				after.Mount(dir, d.Snapshot(disk.RandomSubset))
 				device := n.device()
 				device.FS = after.Process("server")
 				state, rerr := device.Examine()
