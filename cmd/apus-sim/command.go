@@ -184,9 +184,9 @@ func (r registry) find(name string) (*scenario.Entry, error) {
 	return nil, fmt.Errorf("no scenario %q; there are: %s", name, strings.Join(r.names(), ", "))
 }
 
-// names returns the sorted names of the scenarios, without their aliases.
+// names returns the sorted names of the scenarios.
 func (r registry) names() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(r)), scenario.IsAlias)
+	return slices.Sorted(maps.Keys(r))
 }
 
 // farm returns a worker pool that runs the given build of this command.

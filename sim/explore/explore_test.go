@@ -136,8 +136,8 @@ func TestBadCorpus(t *testing.T) {
 		_, err := New(dir, "random", scenario.Registry()["random"], 1)
 		require.ErrorContains(t, err, name)
 	}
-	_, err := New(t.TempDir(), "servers", scenario.Registry()["servers"], 1)
-	require.ErrorContains(t, err, "servers generates no faults")
+	_, err := New(t.TempDir(), "backend-api", scenario.Registry()["backend-api"], 1)
+	require.ErrorContains(t, err, "backend-api generates no faults")
 }
 
 func newVarySearch(t *testing.T, dir string) *Search {

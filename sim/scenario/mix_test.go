@@ -35,16 +35,6 @@ func TestFirstSeedsRunAllConformanceCases(t *testing.T) {
 	}
 }
 
-func TestAliasesRunTheirScenarios(t *testing.T) {
-	all := Registry()
-	for alias, name := range aliases {
-		require.NotNil(t, all[name], alias)
-		require.Same(t, all[name], all[alias], alias)
-		require.False(t, IsAlias(name), name)
-		require.NotContains(t, targeted, alias)
-	}
-}
-
 func TestDefaultRunsMostlyCasesAndEveryScenario(t *testing.T) {
 	runs := map[string]int{}
 	for seed := range uint64(Round * period) {

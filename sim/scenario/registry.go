@@ -60,7 +60,7 @@ type Entry struct {
 	strict bool
 }
 
-// Registry lists every scenario by name, and by its alias if it has one.
+// Registry lists every scenario by name.
 func Registry() map[string]*Entry {
 	inputs := randomOptions()
 	parts := []string{engine.PartsOption}[:1:1] // the capacity of 1 makes each append copy the slice
@@ -75,13 +75,11 @@ func Registry() map[string]*Entry {
 		"linearizability":    {Doc: "Without faults, reads and writes of each object are linearizable. Takes seconds.", Run: harness.Register, Settle: harness.RegisterSpec().Settle, Options: inputs},
 		"heal":               {Doc: "A cluster repairs itself after losing disks, nodes and data in one zone after another. Takes minutes.", Run: harness.Heal, Settle: harness.HealSpec().Settle, Ground: harness.HealSpec().Ground, Options: inputs},
 		"aborted-downloads":  {Doc: "Aborted downloads of large objects leak no connections, files or goroutines. Takes seconds.", Run: api.AbortedDownloads, Options: parts},
-		"aborted-requests":   accepting("match", preset("Requests whose sub-requests fail get a permitted response and leak nothing. \"go test ./sim/scenario/api -run TestAbortedRequests/FEATURE\" aborts each kind of request, and replaces the option match, which is ignored.", "length=small cases=requests features=swift,large,symlinks,copies,versioning,multipart")),
 		"crash-points":       {Doc: "A storage node recovers from a power cut before, and a failure of, each disk operation of a fixed script. Takes seconds.", Run: node.Boundary, Options: append(parts, "redo_log")},
-		"conditional-writes": accepting(harness.RelinkOption, preset("Under faults, conditional writes succeed only if their condition holds. \"go test ./sim/scenario/s3 -run TestConditionalWrites\" lets many compete. The option relink selects operator=relink, or if it is off operator=none.", "mode=budget features=conditions")),
+		"conditional-writes": preset("Under faults, conditional writes succeed only if their condition holds. \"go test ./sim/scenario/s3 -run TestConditionalWrites\" lets many compete.", "mode=budget features=conditions"),
 		"repair-traffic":     {Doc: "A large cluster restores a lost disk and transfers little more than the data that was on it. Takes minutes.", Run: repair.LargeCluster, Options: append(parts, "nodes", "disks", "objects")},
 		"resource-budgets":   {Doc: "Requests and daemon passes stay within their budgets of connections, requests, bytes, disk operations and log lines. Takes seconds.", Run: daemons.Costs, Options: parts},
 		"memcached":          {Doc: "Proxies share account and container information through memcached, and respond correctly while it fails. Takes seconds.", Run: api.Memcache, Options: parts},
-		"shared-databases":   preset("Container servers and daemons keep every row. \"go test ./sim/scenario/node -run TestSharedDatabases\" adds another SQLite process that writes, stalls or crashes.", "subject=rows"),
 		"idle":               {Doc: "The daemons of an idle cluster use almost no resources. Takes seconds.", Run: daemons.Idle, Options: parts},
 
 		"backend-api": {Doc: "Each storage server returns the same status, headers and body as Python Swift for every kind of request. Takes seconds.", Run: node.Servers, Options: parts},
@@ -90,39 +88,29 @@ func Registry() map[string]*Entry {
 
 		"managed": preset("A managed cluster serves its clients while the operator changes it and machines fail; its agents agree, take only safe steps and converge.", "length=small deployment=managed"),
 
-		"iam": accepting(harness.ProfileOption, preset("While a managed cluster changes and its machines fail, changes of users and roles are linearizable, reach every proxy, session and token in time, and expose no secret. The option profile has no effect.", "length=small cases=iam")),
+		"iam": preset("While a managed cluster changes and its machines fail, changes of users and roles are linearizable, reach every proxy, session and token in time, and expose no secret.", "length=small cases=iam"),
 
 		Access: {Doc: "Whatever a client with few rights sends through either API, it changes and reads only what its policies and the ACLs allow. Takes seconds.", Run: access.Run, Options: append(parts, access.CaseOption)},
 
 		"ring-rebalance": {Doc: "Ring rebalances respect min_part_hours and move one replica of a partition at a time, except from removed devices. Takes about a second.", Run: repair.Rebalance, Options: parts},
 
-		"backend":              preset("Storage servers and daemons keep writes of which they have the only copy.", "mode=backend"),
-		"writes-during-repair": preset("No write is lost when it arrives in the middle of a daemon pass.", "mode=backend"),
-		"node-crashes":         preset("A storage node keeps every acknowledged write across repeated kills and power cuts.", "rings=same"),
-		"conflicting-rings":    preset("Two nodes with conflicting rings move objects to each other without losing any.", "subject=objects rings=conflicting"),
-		"sharded":              preset("A sharded container is listed, updated, audited, reaped and reclaimed correctly.", "subject=shards"),
-		"misplaced-objects":    preset("The reconciler and the database daemons repair replicas that disagree about the storage policy.", "subject=misplaced"),
-		"lost-fragments":       preset("Every device regains its erasure-coded fragments after missed writes and corruption.", "subject=fragments"),
+		"backend":           preset("Storage servers and daemons keep writes of which they have the only copy.", "mode=backend"),
+		"node-crashes":      preset("A storage node keeps every acknowledged write across repeated kills and power cuts.", "rings=same"),
+		"conflicting-rings": preset("Two nodes with conflicting rings move objects to each other without losing any.", "subject=objects rings=conflicting"),
+		"sharded":           preset("A sharded container is listed, updated, audited, reaped and reclaimed correctly.", "subject=shards"),
+		"misplaced-objects": preset("The reconciler and the database daemons repair replicas that disagree about the storage policy.", "subject=misplaced"),
+		"lost-fragments":    preset("Every device regains its erasure-coded fragments after missed writes and corruption.", "subject=fragments"),
 
-		"power-cuts":         preset("All nodes lose power during requests and after the passes of replicators.", "mode=budget outages=blackouts"),
 		"node-outages":       preset("A node that was down does not resurrect deleted data.", "mode=budget outages=nodes operator=none"),
 		"health-report":      preset("\"apus health\" never reports a damaged cluster as healthy, and reports it healthy after repair.", "mode=budget health=on"),
 		"expirer-and-reaper": preset("The expirer and the reaper delete exactly the right objects, even if their requests fail.", "mode=budget operator=account features=expiry,swift"),
 		"divergent-replicas": preset("The replicators and the reconciler repair divergent replicas.", "mode=budget operator=policy"),
-		"rejected-requests":  preset("A rejected request changes nothing.", "mode=calm features=users,versioning,swift,copies"),
 		"full-disks":         preset("When all disks are full, clients can still read, and can free space by deleting.", "mode=beyond outages=space operator=account features=swift"),
-		"failed-updates":     preset("Listings and the expirer's queue catch up with the objects although their updates fail.", "mode=beyond operator=none features=swift,expiry"),
 		"missed-writes":      preset("A node catches up with every kind of change that it missed while it was down.", "outages=absence consistency=eventual"),
 		"majority-down":      preset("With a majority of replicas down, existing data is not reported as missing, and daemons do not act on a single replica.", "mode=beyond operator=policy features=swift,expiry"),
 		"container-sync":     preset("A synced container converges despite node and network faults, and accepts nothing without its key.", "mode=budget operator=none features=mirror,swift"),
-		"multipart-uploads":  preset("Under faults, the object of an S3 multipart upload is either complete or absent.", "mode=budget features=multipart,versioning"),
-
-		"daemon-options":    preset("Daemon passes keep every write. \"go test ./sim/scenario/daemons\" checks each of their options.", "mode=backend"),
-		"daemon-statistics": preset("What the daemons report lets \"apus health\" tell damage from health. \"go test ./sim/scenario/daemons\" checks each value.", "mode=budget health=on"),
 
 		"lifecycle": preset("S3 lifecycle rules delete exactly what they select, despite stale replicas and concurrent changes.", "mode=beyond operator=none features=lifecycle,versioning"),
-
-		"overlapping-requests": preset("Acknowledged S3 operations hold when two requests for one key overlap.", "mode=calm operator=none fuzz=on features=multipart,versioning,lock,tags"),
 
 		"races": {Doc: "S3 operations are atomic when requests overlap at two proxies, reach a stale replica or meet failing backend requests. Takes seconds.", Run: s3.Races, Options: append(parts, "match", "rounds", "coded")},
 
@@ -131,7 +119,7 @@ func Registry() map[string]*Entry {
 	return complete(all)
 }
 
-// complete adds what the entries of the registry have in common, and their aliases.
+// complete adds what the entries of the registry have in common.
 func complete(all map[string]*Entry) map[string]*Entry {
 	for _, name := range []string{"aborted-downloads", "conformance", "s3", "races"} {
 		all[name].Options = append(all[name].Options, harness.EncryptionOption)
@@ -139,9 +127,6 @@ func complete(all map[string]*Entry) map[string]*Entry {
 	all[Default].Options = append(all[Default].Options, general.CaseOption, general.CasesOption, general.DeploymentOption, general.ChangeOption, general.EventsOption, general.ReplicationOption)
 	for name, e := range all {
 		e.Run = withCoverageMarks(withOptionChecks(e.Run, name == "conformance" || name == "s3" || name == "races"))
-	}
-	for alias, name := range aliases {
-		all[alias] = all[name]
 	}
 	return all
 }
@@ -159,44 +144,6 @@ func withOptionChecks(run engine.Scenario, globs bool) engine.Scenario {
 		}
 		return run(ctx, w)
 	}
-}
-
-// IsAlias reports whether name is a second name of a scenario. It is accepted, but not listed.
-func IsAlias(name string) bool { return aliases[name] != "" }
-
-// aliases maps the names that scripts and saved replay commands may use to the scenarios' own.
-var aliases = map[string]string{
-	"absence":   "node-outages",
-	"beside":    "shared-databases",
-	"between":   "writes-during-repair",
-	"boundary":  "crash-points",
-	"cached":    "memcached",
-	"coded":     "lost-fragments",
-	"contended": "conditional-writes",
-	"copies":    "divergent-replicas",
-	"costs":     "resource-budgets",
-	"features":  "aborted-requests",
-	"figures":   "daemon-statistics",
-	"filled":    "full-disks",
-	"founding":  "aborted-downloads",
-	"handover":  "conflicting-rings",
-	"large":     "repair-traffic",
-	"meetings":  "overlapping-requests",
-	"minority":  "majority-down",
-	"missed":    "missed-writes",
-	"moves":     "expirer-and-reaper",
-	"node":      "node-crashes",
-	"obeyed":    "daemon-options",
-	"planned":   "ring-rebalance",
-	"refused":   "rejected-requests",
-	"register":  "linearizability",
-	"repairs":   "power-cuts",
-	"servers":   "backend-api",
-	"settled":   "misplaced-objects",
-	"sync":      "container-sync",
-	"updates":   "failed-updates",
-	"uploads":   "multipart-uploads",
-	"verdict":   "health-report",
 }
 
 func generalEntry() *Entry {
@@ -239,27 +186,6 @@ func preset(doc, defaults string) *Entry {
 			}
 		}
 		return report, err
-	}
-	return e
-}
-
-// accepting adds to a preset an option that [General] lacks. The option relink selects the
-// operator's task, and any other is ignored.
-func accepting(option string, e *Entry) *Entry {
-	run := e.Run
-	e.Options = append(e.Options, option)
-	e.Run = func(ctx context.Context, w *engine.World) (*engine.Report, error) {
-		options := map[string]string{}
-		switch w.Options[harness.RelinkOption] {
-		case "on", "cancel":
-			options[general.OperatorOption] = "relink"
-		case "off":
-			options[general.OperatorOption] = "none"
-		}
-		maps.Copy(options, w.Options)
-		delete(options, option)
-		w.Options = options
-		return run(ctx, w)
 	}
 	return e
 }
