@@ -43,7 +43,7 @@ STAMP   := -X apus/cmd/version.release=$(RELEASE) -X apus/cmd/version.commit=$(C
 
 .PHONY: help deployments check fmt vet lint unit sim coverage nightly replay shrink explain determinism planted-bugs timeline-test mutate test test-long e2e conformance diff \
         docker-test chart-test chart-upgrade aio bench bench-object bench-container bench-sharding bench-peer bench-ec bench-encryption bench-tls bench-consistency bench-versioning bench-failover bench-limit bench-scale bench-compare functional s3-clients s3-apps s3-minio-go s3-gocloud s3-tests probe interop openstack takeover monitoring \
-        upgrade reloads races fuzz install package package-test cluster-test procedures-test growth-test clean build exact ladder bench-coded
+        upgrade reloads races fuzz install package package-test cluster-test procedures-test growth-test clean build
 
 # "##@" begins a group of targets, and "##" describes one.
 help:
@@ -379,11 +379,6 @@ cluster-test procedures-test growth-test: build
 	ONLY_DEB=yes BIN='$(BIN)' OUT='$(OUT)/cluster' VERSION='$(RELEASE)' GO='$(GO)' ci/package/build
 	CLUSTER_PACKAGES='$(CURDIR)/$(OUT)/cluster' CONFORM='$(CURDIR)/$(BIN)/apus-conform' \
 	  $(GO) test -count=1 -timeout 1h -v -run $(CLUSTER_TEST) ./ci/package $(ARGS)
-
-# Aliases: the names of these targets in earlier releases.
-exact: determinism
-ladder: planted-bugs
-bench-coded: bench-ec
 
 clean:
 	rm -rf $(BIN) $(OUT)

@@ -212,14 +212,14 @@ func (c *cluster) replace(old, replacement int) {
 	c.nodes[replacement].await(c.t)
 }
 
-// health runs "apus whole" (an alias of "apus health") and returns whether the cluster is healthy,
+// health runs "apus health" and returns whether the cluster is healthy,
 // and the output.
 func (c *cluster) health() (bool, string) {
 	c.t.Helper()
-	out, err := exec.Command(bin(c.t, "apus"), "whole", c.path("proxy")).CombinedOutput()
+	out, err := exec.Command(bin(c.t, "apus"), "health", c.path("proxy")).CombinedOutput()
 	var exit *exec.ExitError
 	if err != nil && (!errors.As(err, &exit) || exit.ExitCode() != 1) {
-		c.t.Fatalf("apus whole: %v\n%s", err, out)
+		c.t.Fatalf("apus health: %v\n%s", err, out)
 	}
 	return err == nil, string(out)
 }

@@ -16,9 +16,9 @@ import (
 // healthy.
 const healTimeout = 2 * time.Minute
 
-// TestReplaceNodes replaces all nodes of a cluster one by one, each once "apus whole" reports
+// TestReplaceNodes replaces all nodes of a cluster one by one, each once "apus health" reports
 // the cluster healthy, while clients write, read and delete. No acknowledged write is lost, no
-// deleted object reappears, and "apus whole" never reports healthy too early.
+// deleted object reappears, and "apus health" never reports healthy too early.
 func TestReplaceNodes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for many replicator and auditor passes; run by make e2e")
@@ -70,7 +70,7 @@ func TestReplaceNodes(t *testing.T) {
 	})
 }
 
-// awaitHealthy waits until "apus whole" reports the cluster healthy, then verifies that on every
+// awaitHealthy waits until "apus health" reports the cluster healthy, then verifies that on every
 // replica of the static objects.
 func (c *cluster) awaitHealthy(s *session, static map[string]int) {
 	c.t.Helper()
@@ -89,7 +89,7 @@ func (c *cluster) awaitHealthy(s *session, static map[string]int) {
 	r := c.loadRing("object")
 	for name, status := range static {
 		if bad := c.mismatchedReplicas(r, s, name, status); len(bad) > 0 {
-			c.t.Errorf("apus whole reports the cluster healthy, but every replica of %s should return %d: %q", name, status, bad)
+			c.t.Errorf("apus health reports the cluster healthy, but every replica of %s should return %d: %q", name, status, bad)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func TestRollingUpgrade(t *testing.T) {
 }
 
 // TestRollingRestart restarts an entire cluster under load as docs/operate/daemons.md describes: one
-// node at a time, each after "apus whole --wait --fresh" succeeds.
+// node at a time, each after "apus health --wait --fresh" succeeds.
 func TestRollingRestart(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for many replicator and auditor passes; run by make e2e")
@@ -121,7 +121,7 @@ func startUpgrade(t *testing.T, program string) *upgrade {
 	for _, kind := range kinds {
 		u.ring(kind, "create", "4", "3", "1")
 	}
-	u.configure("proxy", "proxy-server.conf", fmt.Sprintf(proxyConf, anyPort(t), u.path("proxy"))) // the configuration that "apus whole" uses
+	u.configure("proxy", "proxy-server.conf", fmt.Sprintf(proxyConf, anyPort(t), u.path("proxy"))) // the configuration that "apus health" uses
 	for n := 1; n <= 3; n++ {
 		u.add(n, n)
 		machine, port := fmt.Sprint("node", n), anyPort(t)
@@ -206,8 +206,8 @@ func (u *upgrade) restart(n int, program string, end syscall.Signal) {
 // awaitFreshHealth waits until comparisons that begin after the call find the cluster healthy.
 func (u *upgrade) awaitFreshHealth() {
 	u.t.Helper()
-	if out, err := exec.Command(bin(u.t, "apus"), "whole", "--wait", healTimeout.String(), "--fresh", u.path("proxy")).CombinedOutput(); err != nil {
-		u.t.Fatalf("apus whole --wait --fresh: %v\n%s", err, out)
+	if out, err := exec.Command(bin(u.t, "apus"), "health", "--wait", healTimeout.String(), "--fresh", u.path("proxy")).CombinedOutput(); err != nil {
+		u.t.Fatalf("apus health --wait --fresh: %v\n%s", err, out)
 	}
 }
 

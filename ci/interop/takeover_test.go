@@ -222,24 +222,24 @@ func (x *takeoverCluster) switchNode(s nodeSwitch) {
 	x.t.Logf("%s now runs %s", x.Layout.Nodes[s.node].Name, s.to)
 }
 
-// health runs "apus whole" (an alias of "apus health") and returns whether the cluster is healthy,
+// health runs "apus health" and returns whether the cluster is healthy,
 // and the output.
 func (x *takeoverCluster) health() (healthy bool, out string) {
 	x.t.Helper()
-	text, err := exec.Command(x.bin.Path("apus"), "whole", filepath.Join(x.Dir, "etc")).CombinedOutput()
+	text, err := exec.Command(x.bin.Path("apus"), "health", filepath.Join(x.Dir, "etc")).CombinedOutput()
 	if exit := (*exec.ExitError)(nil); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != 1) {
-		x.t.Fatalf("apus whole: %v\n%s", err, text)
+		x.t.Fatalf("apus health: %v\n%s", err, text)
 	}
 	return err == nil, string(text)
 }
 
-// checkMixedHealth checks that "apus whole" reports the health of a mixed cluster as unknown,
+// checkMixedHealth checks that "apus health" reports the health of a mixed cluster as unknown,
 // and returns its output.
 func (x *takeoverCluster) checkMixedHealth() string {
 	x.t.Helper()
 	healthy, text := x.health()
 	if healthy || !strings.Contains(text, "it does not run apus") {
-		x.t.Errorf("on the mixed cluster apus whole printed\n%s", text)
+		x.t.Errorf("on the mixed cluster apus health printed\n%s", text)
 	}
 	return text
 }
@@ -247,7 +247,7 @@ func (x *takeoverCluster) checkMixedHealth() string {
 // healTimeout is how long the last node may take to receive all its data.
 const healTimeout = 3 * time.Minute
 
-// verify waits until "apus whole" reports the cluster healthy. It checks every replica against
+// verify waits until "apus health" reports the cluster healthy. It checks every replica against
 // the state that the clients expect, and every device with Python Swift's auditors. The apus
 // auditors have read everything by then.
 func (x *takeoverCluster) verify() {
@@ -259,7 +259,7 @@ func (x *takeoverCluster) verify() {
 	for begun := time.Now(); ; time.Sleep(500 * time.Millisecond) {
 		healthy, text := x.health()
 		if healthy {
-			x.t.Logf("after %v apus whole printed:\n%s", time.Since(begun).Round(time.Second), text)
+			x.t.Logf("after %v apus health printed:\n%s", time.Since(begun).Round(time.Second), text)
 			break
 		}
 		if time.Since(begun) > healTimeout {

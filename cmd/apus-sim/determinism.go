@@ -22,9 +22,8 @@ func determinismCommand(s *settings) *cobra.Command {
 	var runs, busy int
 	var planted bool
 	cmd := &cobra.Command{
-		Use:     "determinism",
-		Aliases: []string{"exact"},
-		Short:   "Check that each seed replays identically, under CPU load",
+		Use:   "determinism",
+		Short: "Check that each seed replays identically, under CPU load",
 		Long: `Run each seed several times while other processes load the CPUs, and compare the
 event traces. Every second run receives the seed's fault plan and workload (or
 its list of parts) as explicit input, as it would from replay --plan or shrink,

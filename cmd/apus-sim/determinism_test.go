@@ -42,7 +42,7 @@ func TestUnseededRandomnessIsDetected(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			binary := buildDeterministic(t, replace)
-			args := []string{"exact", "--scenario", "demo", "--seeds", "2", "--runs", "3", "--busy", "1"}
+			args := []string{"determinism", "--scenario", "demo", "--seeds", "2", "--runs", "3", "--busy", "1"}
 			if replace != nil {
 				args = append(args, "--planted")
 			}

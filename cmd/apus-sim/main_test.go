@@ -204,7 +204,7 @@ func TestRunReportsFindings(t *testing.T) {
 // A seed that needs one second of CPU time takes six when five other processes compete for
 // each CPU. It must not be reported as hung.
 func TestBusyMachineIsNotReportedAsHang(t *testing.T) {
-	out, err := simulate(t, "exact", "--seeds", "1", "--runs", "1", "--scenario", "works", "--out", t.TempDir(),
+	out, err := simulate(t, "determinism", "--seeds", "1", "--runs", "1", "--scenario", "works", "--out", t.TempDir(),
 		"--busy", strconv.Itoa(5*runtime.NumCPU()), "--limit", "3s")
 	require.NoError(t, err, out)
 }
@@ -304,10 +304,10 @@ func TestInterruptedShrinkKeepsTheSmallest(t *testing.T) {
 }
 
 func TestDeterminismCountsDifferences(t *testing.T) {
-	out, err := simulate(t, "exact", "--seeds", "2", "--runs", "2", "--busy", "0")
+	out, err := simulate(t, "determinism", "--seeds", "2", "--runs", "2", "--busy", "0")
 	require.NoError(t, err)
 	require.True(t, strings.HasSuffix(out, "exact: 4 of 4 runs identical\n"), out)
-	_, err = simulate(t, "exact", "--seeds", "2", "--runs", "2", "--busy", "0", "--planted")
+	_, err = simulate(t, "determinism", "--seeds", "2", "--runs", "2", "--busy", "0", "--planted")
 	require.ErrorContains(t, err, "not noticed")
 	p := &determinismCheck{cmd: newCommand(testScenarios), runs: 3, total: 6, parts: map[uint64]string{}, hashes: map[uint64][]string{1: {"a", "a", "b"}, 2: {"c", "c", "c"}}}
 	var text bytes.Buffer
@@ -319,7 +319,7 @@ func TestDeterminismCountsDifferences(t *testing.T) {
 // A run that ends without a report is neither identical nor a planted difference.
 func TestDeterminismReportsCrashes(t *testing.T) {
 	for _, more := range []string{"--planted=false", "--planted"} {
-		out, err := simulate(t, "exact", "--seeds", "1", "--runs", "1", "--busy", "0", "--scenario", "panics", more)
+		out, err := simulate(t, "determinism", "--seeds", "1", "--runs", "1", "--busy", "0", "--scenario", "panics", more)
 		require.ErrorIs(t, err, errFound, "%s: %s", more, out)
 		require.Contains(t, out, "crash: exit status 2: panic: out of cheese")
 	}
@@ -362,25 +362,17 @@ func TestUsageErrors(t *testing.T) {
 		"run --scenario parts -o p=1": `scenario parts has no option "p"; it has: parts`,
 		"run --scenario errs -o p=1":  `scenario errs has no option "p"; it has: none`,
 		"run --first 18446744073709551615 --seeds 2": `exceeds the range of seeds`,
-		"run --out=":                    `--out "": must name a writable directory`,
-		"replay 1 --out main.go":        `--out "main.go": must name a writable directory`,
-		"bench --seeds 0":               `--seeds must be at least 1`,
-		"exact --seeds 0":               `--seeds 0`,
-		"ladder --list --match slo-*,x": `--match "x" matches no planted bug`,
-		"ladder --match no-such-mutant": `--match "no-such-mutant" matches no planted bug; see apus-sim planted-bugs --list`,
+		"run --out=":                          `--out "": must name a writable directory`,
+		"replay 1 --out main.go":              `--out "main.go": must name a writable directory`,
+		"bench --seeds 0":                     `--seeds must be at least 1`,
+		"determinism --seeds 0":               `--seeds 0`,
+		"planted-bugs --list --match slo-*,x": `--match "x" matches no planted bug`,
+		"planted-bugs --match no-such-mutant": `--match "no-such-mutant" matches no planted bug; see apus-sim planted-bugs --list`,
 	} {
 		t.Run(line, func(t *testing.T) {
 			_, err := simulate(t, strings.Fields(line)...)
 			require.ErrorContains(t, err, want)
 		})
-	}
-}
-
-func TestReleasedCommandNamesAreAliases(t *testing.T) {
-	for alias, name := range map[string]string{"exact": "determinism", "ladder": "planted-bugs", "places": "marks"} {
-		cmd, _, err := newCommand(testScenarios).Find([]string{alias})
-		require.NoError(t, err)
-		require.Equal(t, name, cmd.Name())
 	}
 }
 

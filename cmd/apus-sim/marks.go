@@ -17,9 +17,8 @@ const marksMissed = "apus-sim: some coverage marks were never hit; run more seed
 
 func marksCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "marks [DIR...]",
-		Aliases: []string{"places"},
-		Short:   "List the coverage marks, or check that runs have hit them",
+		Use:   "marks [DIR...]",
+		Short: "List the coverage marks, or check that runs have hit them",
 		Long: `List the coverage marks: named, rarely executed branches that the simulation should
 reach. A run says nothing about bugs in a branch that it did not execute.
 

@@ -37,9 +37,8 @@ func plantedBugsCommand(known registry) *cobra.Command {
 	var out, only, file string
 	var opts options
 	cmd := &cobra.Command{
-		Use:     "planted-bugs",
-		Aliases: []string{"ladder"},
-		Short:   "Check that the simulator finds every planted bug",
+		Use:   "planted-bugs",
+		Short: "Check that the simulator finds every planted bug",
 		Long: `Compile known bugs into the simulator and enable them one at a time. A bug is found
 when a seed violates the bug's property and the same seed does not violate it
 without the bug. For some bugs, a Go test runs the seeds in place of a scenario.

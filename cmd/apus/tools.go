@@ -130,9 +130,6 @@ var operatorTools = []tool{
 		"  apus s3-parts AUTH_test\n  apus s3-parts --remove AUTH_test photos", s3parts.Run},
 }
 
-// toolAliases maps a tool to the other names under which it has been released.
-var toolAliases = map[string][]string{"health": {"whole"}}
-
 // noGracefulStop wraps a tool that has nothing to clean up, so that a signal terminates it
 // immediately.
 func noGracefulStop(run tools.Tool) tools.Tool {
@@ -147,7 +144,7 @@ func resetSignals() { signal.Reset(syscall.SIGTERM, syscall.SIGINT) }
 
 func toolCommand(t tool) *cobra.Command {
 	return &cobra.Command{
-		Use: t.name, Aliases: toolAliases[t.name], Short: t.short, Example: t.example,
+		Use: t.name, Short: t.short, Example: t.example,
 		DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if slices.Equal(args, []string{"--version"}) {

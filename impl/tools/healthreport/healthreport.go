@@ -1,4 +1,4 @@
-// Package healthreport implements "apus health" (alias "apus whole"). It queries every storage node for
+// Package healthreport implements "apus health". It queries every storage node for
 // the findings of its replicators and auditors, and reports whether all data is fully replicated.
 // Package impl/storage/health defines the criteria. "apus repair-voters" acts on the same findings.
 package healthreport
@@ -28,7 +28,7 @@ readable, based on what the replicators and auditors of all nodes have recorded.
 that all partitions have their voters and that nodes and proxies have the same rings, and shows
 the capacity of each storage policy and the backlog of each target of events or replication.
 DIR contains swift.conf and the rings (default /etc/swift).
-Run it on any machine that can reach the storage nodes. "apus whole" is an alias.
+Run it on any machine that can reach the storage nodes.
 
 The exit status is 0 if the cluster is healthy, 1 if it is degraded or its state is unknown,
 and 2 if the check could not be run. Warnings do not affect it.
@@ -80,7 +80,7 @@ func (c criteria) cutoffs(now time.Time) health.Cutoffs {
 
 // Run runs "apus health".
 func Run(ctx context.Context, h *host.Host, args []string, std tools.Std) int {
-	f := pflag.NewFlagSet("whole", pflag.ContinueOnError)
+	f := pflag.NewFlagSet("health", pflag.ContinueOnError)
 	since := f.StringP("since", "s", "", "")
 	wait := f.StringP("wait", "w", "", "")
 	fresh := f.Bool("fresh", false, "")
