@@ -1,13 +1,10 @@
 package replicator
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
 	"math/rand/v2"
-	"net/http"
 	"path"
 	"strings"
 	"sync"
@@ -55,10 +52,9 @@ type node struct {
 	options   string
 	ring      *ring.Ring // overrides the cluster's ring if set
 	log       *logBuffer
-	rsyncOnly bool                   // its server accepts files only by rsync, like Python Swift
-	rsync     host.Rsync             // of its replicator
-	onRequest func()                 // if set, called for each request to its server
-	refuses   func(body []byte) bool // if set, selects the requests that get 400
+	rsyncOnly bool       // its server accepts files only by rsync, like Python Swift
+	rsync     host.Rsync // of its replicator
+	onRequest func()     // if set, called for each request to its server
 	stop      func()
 }
 
@@ -166,12 +162,6 @@ func (n *node) start() {
 	var handler web.Handler = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 		if n.onRequest != nil {
 			n.onRequest()
-		}
-		if n.refuses != nil {
-			body, _ := io.ReadAll(req.Body)
-			if req.Body = bytes.NewReader(body); n.refuses(body) {
-				return web.NewResponse(http.StatusBadRequest)
-			}
 		}
 		return app.Serve(ctx, req)
 	})

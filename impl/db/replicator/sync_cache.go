@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"maps"
-	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -33,7 +32,6 @@ type syncCache struct {
 		sync.Mutex
 		prev, next   map[fingerprint]bool // found in sync in the last pass, and in this one
 		apusNodes    map[string]bool      // nodes that support "versions", by address
-		earlier      map[string]bool      // nodes that support it only for one partition at a time
 		unresponsive map[string]bool      // nodes that failed to respond in this pass
 	}
 	fullPass      bool // this pass skips nothing
@@ -43,7 +41,6 @@ type syncCache struct {
 func newSyncCache() *syncCache {
 	m := &syncCache{fullPass: true, sinceFullPass: host.StartStopwatch()}
 	m.mu.next, m.mu.apusNodes, m.mu.unresponsive = map[fingerprint]bool{}, map[string]bool{}, map[string]bool{}
-	m.mu.earlier = map[string]bool{}
 	return m
 }
 
@@ -55,7 +52,6 @@ func (m *syncCache) startNextPass() {
 	clear(m.mu.unresponsive)
 	if m.fullPass = m.sinceFullPass.Elapsed() >= fullPassInterval; m.fullPass {
 		m.sinceFullPass = host.StartStopwatch()
-		clear(m.mu.earlier)
 	}
 }
 
@@ -97,18 +93,6 @@ func (m *syncCache) markUnresponsive(addr string) {
 	m.mu.unresponsive[addr] = true
 }
 
-func (m *syncCache) markEarlierRelease(addr string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.mu.earlier[addr] = true
-}
-
-func (m *syncCache) isEarlierRelease(addr string) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.mu.earlier[addr]
-}
-
 // skipUnchanged drops the jobs of a device whose replicas were in sync and have not changed.
 func (p *pass) skipUnchanged(ctx context.Context, jobs []job) []job {
 	if p.syncCache == nil {
@@ -144,7 +128,7 @@ func (p *pass) fingerprints(ctx context.Context, jobs []job) {
 	for _, id := range slices.Sorted(maps.Keys(shared)) {
 		versions := p.versions(ctx, p.ring.Slots()[id], shared[id])
 		for i, j := range shared[id] {
-			if sum, known := sums[j.file]; known && i < len(versions) && versions[i] != "" {
+			if sum, known := sums[j.file]; known && versions != nil && versions[i] != "" {
 				sums[j.file] = append(binary.BigEndian.AppendUint32(sum, uint32(id)), versions[i]...)
 			} else {
 				delete(sums, j.file)
@@ -158,28 +142,12 @@ func (p *pass) fingerprints(ctx context.Context, jobs []job) {
 	}
 }
 
-// versions returns a node's versions of the databases of some jobs. After an error it returns only the first ones.
-func (p *pass) versions(ctx context.Context, node *ring.Device, jobs []job) (all []string) {
-	for addr := node.ReplicationAddr(); len(all) < len(jobs) && p.syncCache.canQuery(addr); {
-		next := jobs[len(all):]
-		other := slices.IndexFunc(next, func(j job) bool { return j.part != next[0].part })
-		if other > 0 && p.syncCache.isEarlierRelease(addr) {
-			next, other = next[:other], -1
-		}
-		switch versions, status := p.requestVersions(ctx, node, next); {
-		case len(versions) == len(next):
-			all = append(all, versions...)
-		case status == http.StatusBadRequest && other > 0:
-			p.syncCache.markEarlierRelease(addr)
-		default:
-			p.syncCache.markUnresponsive(addr)
-		}
+// versions requests a node's versions of the databases of some jobs. It returns nil if the node cannot report them.
+func (p *pass) versions(ctx context.Context, node *ring.Device, jobs []job) []string {
+	addr := node.ReplicationAddr()
+	if !p.syncCache.canQuery(addr) {
+		return nil
 	}
-	return all
-}
-
-// requestVersions sends one "versions" call. The status is 0 if there is no response.
-func (p *pass) requestVersions(ctx context.Context, node *ring.Device, jobs []job) (versions []string, status int) {
 	hashes := make([]string, len(jobs))
 	for i, j := range jobs {
 		if hashes[i] = strings.TrimSuffix(path.Base(j.file), ".db"); j.part != jobs[0].part {
@@ -187,12 +155,12 @@ func (p *pass) requestVersions(ctx context.Context, node *ring.Device, jobs []jo
 		}
 	}
 	x := &peer{dbTask: &dbTask{pass: p, job: jobs[0], homePart: jobs[0].part.number}, node: node}
+	var versions []string
 	resp, text, err := x.rpc(ctx, 0, "versions", hashes)
-	if err != nil {
-		return nil, 0
+	responded := err == nil && resp.OK() && json.Unmarshal(text, &versions) == nil
+	if !responded || len(versions) != len(jobs) {
+		p.syncCache.markUnresponsive(addr)
+		return nil
 	}
-	if !resp.OK() || json.Unmarshal(text, &versions) != nil {
-		return nil, resp.Status
-	}
-	return versions, resp.Status
+	return versions
 }

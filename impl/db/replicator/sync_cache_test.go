@@ -1,7 +1,6 @@
 package replicator
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -56,33 +55,28 @@ func TestSyncCacheNoticesPeerChange(t *testing.T) {
 	}
 }
 
-// An idle pass takes one request for each peer, or one for each partition if the peer runs an earlier release.
+// An idle pass takes one request for each peer.
 func TestIdlePassRequestsOnlyVersions(t *testing.T) {
-	for earlier, want := range map[bool]int64{false: 1, true: 3} {
-		sim(t, 3, 3, func(t *testing.T, c *cluster) {
-			for _, name := range []string{"c", "d", "e"} {
-				c.nodes[0].put(name, 1, "o")
-			}
-			var requests, opened atomic.Int64
-			c.nodes[1].refuses = func(body []byte) bool {
-				requests.Add(1)
-				return earlier && bytes.HasPrefix(body, []byte(`["versions"`)) && bytes.Contains(body, []byte("/"))
-			}
-			r := c.nodes[0].replicator()
-			r.interval, r.SyncStore = time.Minute, counter{&opened}
-			ctx, stop := context.WithCancel(bg)
-			var run sync.WaitGroup
-			run.Go(func() { _ = r.Run(ctx) })
-			defer run.Wait()
-			defer stop()
-			time.Sleep(6 * time.Minute)
-			requests.Store(0)
-			opened.Store(0)
-			time.Sleep(time.Minute)
-			require.Equal(t, want, requests.Load())
-			require.Zero(t, opened.Load())
-		})
-	}
+	sim(t, 3, 3, func(t *testing.T, c *cluster) {
+		for _, name := range []string{"c", "d", "e"} {
+			c.nodes[0].put(name, 1, "o")
+		}
+		var requests, opened atomic.Int64
+		c.nodes[1].onRequest = func() { requests.Add(1) }
+		r := c.nodes[0].replicator()
+		r.interval, r.SyncStore = time.Minute, counter{&opened}
+		ctx, stop := context.WithCancel(bg)
+		var run sync.WaitGroup
+		run.Go(func() { _ = r.Run(ctx) })
+		defer run.Wait()
+		defer stop()
+		time.Sleep(6 * time.Minute)
+		requests.Store(0)
+		opened.Store(0)
+		time.Sleep(time.Minute)
+		require.Equal(t, int64(1), requests.Load())
+		require.Zero(t, opened.Load())
+	})
 }
 
 type failingSyncStore struct{ counter }

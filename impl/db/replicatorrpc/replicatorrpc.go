@@ -32,8 +32,7 @@
 //
 // An apus server also supports "versions", for many databases of one device at once. It
 // responds with a list of strings, each of which changes whenever the contents of its database do. A string
-// is empty if the database does not exist or has unmerged rows. Earlier releases respond with 400
-// unless all are in the request's partition; see [Versions].
+// is empty if the database does not exist or has unmerged rows. See [Versions].
 //
 // # Replicas being removed
 //
