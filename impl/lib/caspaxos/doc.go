@@ -111,8 +111,8 @@
 // Steps 3 and 4 survive the failure of any one device: if it is the incumbent or the heir the others are a quorum, and
 // otherwise the handover completes. The heir has every write and promise for which the incumbent has voted, and every
 // other write is on a majority without it. That holds only for the first incarnation of the heir to vote, which
-// [Handover] names. Several incumbents take turns. The members replace one without a handover if it has left the ring,
-// has lost its vote, or runs an earlier release. A member of an earlier release does so at once.
+// [Handover] names. Several incumbents take turns. The members replace one without a handover if it has left the ring
+// or has lost its vote.
 //
 // Only voters name the incumbents, so a proxy needs one among the primaries of its ring. With one device down it has
 // one, unless two replicas of three are moving. An incumbent gets the writes of proxies, but nothing from replicators.

@@ -262,20 +262,8 @@ func TestIncumbentCompletesATakeover(t *testing.T) {
 	}
 }
 
-// An earlier release sets no HandsOver, and stores no Handover.
-func TestIncumbentOfAnEarlierRelease(t *testing.T) {
-	p := move(t, 0, 1, 3)
-	m := p.maintainer(0)
-	send := m.Send
-	m.Send = func(id int, req *Request) (Response, bool) {
-		a, ok := send(id, req)
-		a.HandsOver = id != 2
-		return a, ok
-	}
-	lagging, err := m.Advance(nil)
-	require.NoError(t, err)
-	require.Len(t, lagging, 1)
-
+// A device can retire from a membership that an earlier release has stored without a Handover.
+func TestRetireFromMembershipOfAnEarlierRelease(t *testing.T) {
 	const stored = `{"seat":{"mark":"c","power":3,"turn":2,"roll":{"epoch":1,"ring":1,"members":[{"id":0,"mark":"a"},{"id":1,"mark":"b"},{"id":2,"mark":"c"}]},"taken":true,"floor":"0000000000.00000"}}`
 	state, err := Parse(fmt.Appendf(nil, "%s %s\n", checksum([]byte(stored)), stored), "")
 	require.NoError(t, err)

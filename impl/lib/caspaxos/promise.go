@@ -145,7 +145,7 @@ type Response struct {
 	// Floor and Promises are returned for OpFence, to be passed on with OpCatchUp.
 	Floor    swift.Timestamp `json:"floor"`
 	Promises []Promise       `json:"vows,omitempty"`
-	// HandsOver is false in the responses of earlier releases, whose replicators make no handovers.
+	// HandsOver is set for release 0.5, whose members otherwise replace the device without a handover.
 	HandsOver bool `json:"hands_over,omitempty"`
 	// NewestRing and HasData are a device's objections to a Survey.
 	NewestRing int64 `json:"newest_ring,omitempty"`

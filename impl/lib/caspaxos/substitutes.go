@@ -82,14 +82,14 @@ func (m *Maintainer) Poll() *Votes {
 
 // isIncumbent reports whether a member of r that is no longer a primary keeps its vote until it hands it over.
 func (m *Maintainer) isIncumbent(v *Votes, r *Config, id int) bool {
-	a, responded := v.Responses[id]
+	_, responded := v.Responses[id]
 	switch {
 	case m.Address(id) == "":
 		return false
 	case !responded: // until the members take over
 		return true
 	}
-	return a.HandsOver && slices.Contains(append(v.joined(r), v.lagging(r)...), id)
+	return slices.Contains(append(v.joined(r), v.lagging(r)...), id)
 }
 
 func (m *Maintainer) ask(id int) (Response, bool) {

@@ -7,15 +7,11 @@ import (
 
 	"apus/impl/proxy/fanout"
 	"apus/impl/swift"
-	"apus/impl/web"
 )
 
 // Conditional is like fanout.Conditional. A node accepts a PUT by making its fragment durable, which no
 // node does before the policy's quorum of primaries has promised the ballot and stored its fragments.
 func (e *Engine) Conditional(ctx context.Context, r fanout.ConditionalRequest) (fanout.Result, swift.Timestamp, error) {
-	for _, h := range r.Headers {
-		web.AddEtagIsAt(&web.Request{Header: h}, metaETag) // nodes of earlier releases would report the archive's
-	}
 	if r.Method == http.MethodPut {
 		r.Encoder = encoder{e.newPutter(&fanout.PutRequest{
 			Entity: r.Entity, Headers: r.Headers, Body: r.Body, Length: r.Length, MaxSize: r.MaxSize, Footers: r.Footers,
