@@ -83,7 +83,7 @@ func (a *Agent) checkListener(ctx context.Context, l cluster.Listener, hasPort b
 }
 
 // Check has every member that gets its files from a spec check them. It returns the first objection, and the
-// names of the members that could not check them, because they are down or run an earlier release.
+// names of the members that could not check them, because they are down or have another lineage.
 func (c *Client) Check(ctx context.Context, s *cluster.Spec) (unchecked []string, err error) {
 	body, err := json.Marshal(s)
 	if err != nil {
@@ -98,7 +98,7 @@ func (c *Client) Check(ctx context.Context, s *cluster.Spec) (unchecked []string
 	}
 	wg.Wait()
 	for i, failure := range errs {
-		if errors.As(failure, new(unreachable)) || errors.Is(failure, errNoRoute) || errors.Is(failure, errOtherLineage) {
+		if errors.As(failure, new(unreachable)) || errors.Is(failure, errOtherLineage) {
 			unchecked = append(unchecked, s.Nodes[i].Name)
 		} else if failure != nil && err == nil {
 			err = fmt.Errorf("on %s, %w", s.Nodes[i].Name, failure)

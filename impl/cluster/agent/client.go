@@ -99,7 +99,7 @@ func (c *Client) Self(doc *cluster.Document) *cluster.Node {
 	return doc.AgentWithKey(c.presentedKey())
 }
 
-// errNoRoute is the response of release 0.4 to a request that it does not know.
+// errNoRoute is the response of an agent to a request that it does not know.
 var errNoRoute = errors.New("the agent does not know the request; upgrade apus there")
 
 // unreachable is the error of a request that has got no response.
@@ -287,9 +287,7 @@ func (c *Client) followUpgrade() {
 func (c *Client) readFrom(ctx context.Context, n *cluster.Node, want Freshness) (r *Reading, abstains bool, err error) {
 	var result readResult
 	text, err := c.request(ctx, n, http.MethodGet, fmt.Sprint("/read?want=", want), nil)
-	if errors.Is(err, errNoRoute) {
-		result.Document, err = c.request(ctx, n, http.MethodGet, "/document", nil)
-	} else if err == nil {
+	if err == nil {
 		err = json.Unmarshal(text, &result)
 	}
 	if err != nil {

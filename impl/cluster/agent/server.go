@@ -81,7 +81,7 @@ func (a *Agent) route(ctx context.Context, req *web.Request) *web.Response {
 		return respond(nil, err)
 	}
 	doc := a.document()
-	if stamp := req.Header.Get(lineageHeader); stamp != doc.Stamp() && (stamp != "" || doc.Format > 1) { // release 0.4 sends none
+	if req.Header.Get(lineageHeader) != doc.Stamp() {
 		return respond(nil, errOtherLineage)
 	}
 	number := func(name string) uint64 {

@@ -42,8 +42,8 @@ func (c *Client) Explain(ctx context.Context, doc *cluster.Document, statuses ma
 	standings := make([]cluster.Standing, len(doc.Nodes))
 	var wg panics.WaitGroup
 	for i, n := range doc.Nodes {
-		if failed := failures[n.Name]; isRejection(failed) && c.ipOf(&n) != c.self.IP {
-			wg.Go(func() { standings[i] = c.askStanding(ctx, doc, n.IP, failed, isAlone) })
+		if isRejection(failures[n.Name]) && c.ipOf(&n) != c.self.IP {
+			wg.Go(func() { standings[i] = c.askStanding(ctx, doc, n.IP) })
 		}
 	}
 	wg.Wait()
@@ -70,15 +70,12 @@ func (c *Client) Explain(ctx context.Context, doc *cluster.Document, statuses ma
 	return problem
 }
 
-// askStanding asks the agent at an address why a request has failed. isAlone means that no other agent accepts this machine.
-func (c *Client) askStanding(ctx context.Context, doc *cluster.Document, ip string, failed error, isAlone bool) (standing cluster.Standing) {
+// askStanding asks the agent at an address why it rejects this machine.
+func (c *Client) askStanding(ctx context.Context, doc *cluster.Document, ip string) (standing cluster.Standing) {
 	body, _ := json.Marshal(cluster.Claim{Lineage: doc.Lineage, Version: doc.Version, Key: c.presentedKey(), Change: doc.History[0].ID}) // it cannot fail
 	anyone := backend.New(publicNet{c.host.Net, func(tls.ConnectionState) error { return nil }}, backend.Config{ConnTimeout: connTimeout, NodeTimeout: connTimeout, Log: c.host.Log})
 	defer anyone.Close()
-	text, err := exchange(ctx, anyone, &backend.Request{Method: http.MethodPost, Addr: address(ip, JoinPort), Path: "/standing"}, body)
-	if errors.Is(err, errNoRoute) && isAlone && nodetls.IsRefusal(failed) { // release 0.4 says no more than that
-		return cluster.ShutOut
-	}
+	text, _ := exchange(ctx, anyone, &backend.Request{Method: http.MethodPost, Addr: address(ip, JoinPort), Path: "/standing"}, body)
 	_ = json.Unmarshal(text, &standing) // without a response there is no objection
 	return standing
 }
