@@ -133,9 +133,6 @@ func (c *call) createGroup() (*result, error) {
 		_, err = c.addToIndex(slices.Clone(index), e) // so that few refusals leave a record behind
 	}
 	if err == nil {
-		err = c.RequireUpgrade(c.ctx, "which ignores the policies of groups")
-	}
-	if err == nil {
 		_, err = c.write(c.account.Child(directory.Group, r.ID), func(stored *directory.Record) error {
 			stored.ID, stored.Created = r.ID, r.Created
 			return nil

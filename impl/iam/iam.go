@@ -50,7 +50,6 @@ import (
 type Service struct {
 	host      *host.Host
 	proxy     web.Handler
-	rings     middleware.Rings
 	info      *middleware.Capabilities
 	keys      directory.Keyring // for tokens
 	allKeys   directory.Keyring // for records: keys, and then the retired ones
@@ -89,7 +88,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}
 	stale := opts.Seconds("outage_grace", 5*time.Minute)
 	s := &Service{
-		host: env.Host, proxy: env.Proxy, rings: env.Rings, info: env.Info, keys: readSecrets(opts, "secrets"), prefix: opts.ResellerPrefixes()[0],
+		host: env.Host, proxy: env.Proxy, info: env.Info, keys: readSecrets(opts, "secrets"), prefix: opts.ResellerPrefixes()[0],
 		tokenLife: opts.Seconds("token_life", 24*time.Hour), issuers: opts.List("oidc_issuers"), readyMade: readyMadePolicies(),
 		actions: actions(), container: opts.String("container", "records"),
 		records: newCache[directory.Name, record](stale, 256<<20), tokens: newCache[string, token](0, 32<<20), documents: newCache[string, []byte](stale, 16<<20),

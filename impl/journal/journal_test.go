@@ -16,7 +16,6 @@ import (
 	"apus/impl/daemon"
 	"apus/impl/journal"
 	"apus/impl/s3/iamapi"
-	"apus/impl/storage/health"
 	"apus/impl/tools/healthreport"
 	"apus/impl/web"
 	"apus/sim/scenario/harness"
@@ -315,19 +314,5 @@ func TestHealthShowsTheBacklog(t *testing.T) {
 		_, out := w.cluster.RunTool(w.ctx, "proxy1", healthreport.Run, "/etc/swift")
 		require.Regexp(t, `hook +1 +1,000,000 +1m\ds +the webhook has responded with 503`, out)
 		require.Contains(t, out, "warning: the target hook does not accept its events, of which 1 are waiting")
-	})
-}
-
-func TestNewTargetIsRefusedWhileAnEarlierReleaseServes(t *testing.T) {
-	simulate(t, true, func(w *world) {
-		old := harness.Header{health.ProxyHeader: "port=8080"}
-		_ = harness.BackendRequest(w.ctx, w.cluster, "HEAD", "http://"+w.cluster.Nodes()[0].IP+":6201/d1/0/a/c", old) // it gets 404
-		add := func(name string) error {
-			return w.call(admin, nil, "PutTarget", "Target", name, "Url", w.hook.url, "Accounts", "*")
-		}
-		require.ErrorContains(t, add("new"), "earlier release")
-		require.NoError(t, add("hook"), "an existing target can be corrected")
-		time.Sleep(6 * time.Minute)
-		require.NoError(t, add("new"))
 	})
 }

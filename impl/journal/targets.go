@@ -274,7 +274,7 @@ func (s *Service) admitTarget(ctx context.Context, name string, replicates bool)
 	case len(all) >= MaxTargets:
 		return iamapi.Errorf("LimitExceeded", "A cluster can have %d targets; remove one first.", MaxTargets)
 	}
-	return s.iam().RequireUpgrade(ctx, "whose writes give no events")
+	return nil
 }
 
 // storeTarget stores a target, and sets its Moved.

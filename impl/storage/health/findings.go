@@ -63,7 +63,7 @@ func (c *Cluster) Findings() []Finding {
 		r := &c.Rings[i]
 		out = append(append(out, r.VoterFindings(c.Voting(r))...), r.ringFindings(proxies)...)
 	}
-	out = append(out, slices.Concat(c.hashFindings(proxies), c.warnings(proxies), c.targetFindings(proxies))...)
+	out = append(out, slices.Concat(c.hashFindings(proxies), c.warnings(proxies), c.targetFindings())...)
 	rank := func(f Finding) int {
 		if f.Warning {
 			return len(bySeverity) + slices.Index(bySeverity[:], f.Kind)

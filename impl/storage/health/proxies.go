@@ -31,7 +31,7 @@ type Proxy struct {
 	Risks []string `json:"risks,omitempty"`
 	// Hash is the request's swift.BackendHash.
 	Hash string `json:"hash,omitempty"`
-	// Events reports that its writes give event notifications.
+	// Events is set by every proxy. Release 0.5 refuses new targets and IAM groups while a proxy lacks it.
 	Events  bool     `json:"events,omitempty"`
 	Targets []Target `json:"targets,omitempty"`
 }
@@ -115,11 +115,6 @@ func (c *Cluster) proxies() (all []Proxy) {
 			all = append(all, r.Nodes[addr].Proxies...)
 		}
 	}
-	return latestOfEach(all)
-}
-
-// latestOfEach returns the newest description of each proxy, sorted by address. It reorders all.
-func latestOfEach(all []Proxy) []Proxy {
 	slices.SortStableFunc(all, func(a, b Proxy) int { return cmp.Or(cmp.Compare(a.Addr, b.Addr), cmp.Compare(a.Age, b.Age)) })
 	return slices.CompactFunc(all, func(a, b Proxy) bool { return a.Addr == b.Addr })
 }

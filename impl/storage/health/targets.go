@@ -64,21 +64,9 @@ func (c *Cluster) Targets() []Target {
 	return slices.SortedFunc(slices.Values(last.Targets), func(a, b Target) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// WithoutEvents returns the addresses of the running proxies that are of a release without event notifications. all
-// may describe a proxy several times. A node of such a release reports every proxy as one.
-func WithoutEvents(all []Proxy) (addrs []string) {
-	for _, p := range latestOfEach(all) {
-		if !p.Events && p.age() <= proxyTimeout {
-			addrs = append(addrs, p.Addr)
-		}
-	}
-	return addrs
-}
-
 // targetFindings returns warnings only, because a target is no part of the cluster.
-func (c *Cluster) targetFindings(proxies []Proxy) (out []Finding) {
-	targets := c.Targets()
-	for _, t := range targets {
+func (c *Cluster) targetFindings() (out []Finding) {
+	for _, t := range c.Targets() {
 		f := Finding{Kind: TargetFailing, Warning: true, Remedy: "Repair the target, or correct its address with \"apus target add\". \"apus target discard\" drops its backlog."}
 		switch {
 		case t.Failing && t.Limit == 0:
@@ -95,11 +83,6 @@ func (c *Cluster) targetFindings(proxies []Proxy) (out []Finding) {
 			f.Text += ": " + t.LastError
 		}
 		out = append(out, f)
-	}
-	if old := WithoutEvents(proxies); len(old) > 0 && len(targets) > 0 {
-		out = append(out, Finding{
-			Kind: EarlierRelease, Warning: true, Nodes: old, Remedy: "Upgrade them and the storage nodes.", Text: "some proxies run an earlier release, whose writes give no events and are not replicated",
-		})
 	}
 	return out
 }
