@@ -48,8 +48,8 @@ func echoUploadChecksum(r *web.Request, resp *web.Response) {
 }
 
 // partAlgorithm returns the algorithm for a part that arrives without a checksum, or "". ofSource
-// is that of a copied part's source. The checksums of parts are never encrypted, so an encrypted
-// part gets only one that the client has requested.
+// is that of a copied part's source. The checksums of the parts give that of the whole object, which the
+// upload's record holds unencrypted. An encrypted part therefore gets only one that the client has requested.
 func (s *checksummer) partAlgorithm(u *upload, ofSource string) string {
 	algorithm, _, _ := strings.Cut(u.header.Get(uploadChecksumSysmeta), " ")
 	if s.call.encrypts {

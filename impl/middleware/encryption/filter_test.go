@@ -109,6 +109,21 @@ func TestPutForOuterFilters(t *testing.T) {
 	require.True(t, atrest.Encrypted(stored.Header))
 }
 
+// Releases up to 0.5 stored the checksum of an encrypted part in plaintext.
+func TestPlainChecksumOfPartIsRead(t *testing.T) {
+	const part, sum = "/v1/a/bucket+segments/o/id/1", "crc32=y/Q5Jg== 9"
+	a := &app{}
+	h, _ := newFilter(t, a)
+	req := filtertest.Request("PUT", part)
+	req.Body, req.ContentLength = strings.NewReader("123456789"), 9
+	require.Equal(t, 201, filtertest.Do(h, req).Status)
+	a.footers.Set(atrest.PlainChecksumHeader, sum)
+
+	got := filtertest.Do(h, filtertest.Request("GET", part))
+	require.Equal(t, "123456789", got.Body)
+	require.Equal(t, sum, got.Header.Get(atrest.PlainChecksumHeader))
+}
+
 func TestFailedPut(t *testing.T) {
 	a := &app{}
 	h, _ := newFilter(t, a)

@@ -167,3 +167,24 @@ func TestChecksumsAreEncrypted(t *testing.T) {
 		}
 	})
 }
+
+func TestChecksumOfPartIsEncrypted(t *testing.T) {
+	run(t, func(t *testing.T, c cluster) {
+		const data, crcSum = "123456789", "rosUhgp5mIg="
+		c.restartS3("keymaster encryption")
+		c.mustS3("PUT", "/bucket", "")
+		created := c.s3("POST", "/bucket/o?uploads", "", "x-amz-checksum-algorithm", "CRC64NVME")
+		id := regexp.MustCompile("<UploadId>(.*)</UploadId>").FindStringSubmatch(created.Body)[1]
+		require.Equal(t, 200, c.s3("PUT", "/bucket/o?partNumber=1&uploadId="+id, data, "x-amz-checksum-crc64nvme", crcSum).Status)
+
+		part := swift.Path{Account: "AUTH_a", Container: "bucket+segments", Object: "o/" + id + "/1"}
+		stored := c.Direct(c.Nodes[0], "object", "HEAD", part).Header
+		require.NotEmpty(t, stored.Get(atrest.ChecksumHeader))
+		require.NotContains(t, fmt.Sprint(stored), crcSum)
+
+		require.Contains(t, c.mustS3("GET", "/bucket/o?uploadId="+id, "").Body, crcSum)
+		completed := c.mustS3("POST", "/bucket/o?uploadId="+id, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber>"+
+			"<ETag>"+etag(data)+"</ETag><ChecksumCRC64NVME>"+crcSum+"</ChecksumCRC64NVME></Part></CompleteMultipartUpload>")
+		require.Contains(t, completed.Body, crcSum)
+	})
+}

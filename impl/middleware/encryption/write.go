@@ -13,7 +13,6 @@ import (
 	"apus/impl/config"
 	"apus/impl/lib/atrest"
 	"apus/impl/swift"
-	"apus/impl/swift/objectlock"
 	"apus/impl/web"
 )
 
@@ -147,14 +146,12 @@ func (u *upload) footers(h http.Header) error {
 	return u.checkSizes(h)
 }
 
-// setChecksum encrypts the S3 checksum from an outer filter's footer or header. An empty body has
-// no key. The checksum of a part stays readable for proxies of earlier releases, which need it to
-// complete the upload.
+// setChecksum encrypts the S3 checksum from an outer filter's footer or header. An empty body has no key.
 func (u *upload) setChecksum(h http.Header) {
 	if h[atrest.PlainChecksumHeader] == nil && u.checksum != "" {
 		h.Set(atrest.PlainChecksumHeader, u.checksum)
 	}
-	if _, role := objectlock.BucketOf(u.path.Container); u.in.size > 0 && role != objectlock.Parts {
+	if u.in.size > 0 {
 		u.body.EncryptChecksum(h)
 	}
 }
