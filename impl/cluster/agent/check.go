@@ -83,7 +83,7 @@ func (a *Agent) checkListener(ctx context.Context, l cluster.Listener, hasPort b
 }
 
 // Check has every member that gets its files from a spec check them. It returns the first objection, and the
-// names of the members that could not check them, because they are down or have another lineage.
+// names of the members that could not check them, because they are down or refuse this machine.
 func (c *Client) Check(ctx context.Context, s *cluster.Spec) (unchecked []string, err error) {
 	body, err := json.Marshal(s)
 	if err != nil {

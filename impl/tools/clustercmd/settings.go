@@ -143,7 +143,7 @@ func (s *session) checkChange(ctx context.Context, c *agent.Client, before *clus
 	if err != nil {
 		return fmt.Errorf("%w; --force overrides this", err)
 	} else if len(unchecked) > 0 {
-		fmt.Fprintf(s.std.Err, "warning: the change has not been checked on %s, where the agent is down or has an earlier release\n", strings.Join(unchecked, ", "))
+		fmt.Fprintf(s.std.Err, "warning: the change has not been checked on %s, where the agent is down or refuses this machine\n", strings.Join(unchecked, ", "))
 	}
 	return nil
 }
