@@ -15,7 +15,7 @@ import (
 
 // recordedSyncResponse returns a recorded response of Python Swift to "sync" for a container.
 func recordedSyncResponse(t testing.TB) []byte {
-	text, err := os.ReadFile("../replication/testdata/container-sync-answer.json")
+	text, err := os.ReadFile("../replicatorrpc/testdata/container-sync-answer.json")
 	require.NoError(t, err)
 	return text
 }
