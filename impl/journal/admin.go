@@ -192,7 +192,7 @@ func (j *Journal) admitTarget(ctx context.Context, name string, replicates bool)
 	case len(all) >= MaxTargets:
 		return iamapi.Errorf("LimitExceeded", "A cluster can have %d targets; remove one first.", MaxTargets)
 	}
-	return j.iam.RequireUpgrade(ctx, "whose writes give no events")
+	return nil
 }
 
 // storeTarget stores a target, and sets its Moved.
