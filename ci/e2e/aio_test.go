@@ -1,10 +1,6 @@
 package e2e
 
 import (
-	"bufio"
-	"encoding/json"
-	"fmt"
-	"io"
 	"net/url"
 	"os"
 	"os/exec"
@@ -16,20 +12,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"apus/ci/harness"
 	"apus/conformance/api"
 )
 
 // aio is a running all-in-one cluster.
 type aio struct {
-	Auth string `json:"auth"`
-	User string `json:"user"`
-	Key  string `json:"key"`
-	Dir  string `json:"dir"`
-	PID  int    `json:"pid"`
-	// Environment holds the variables for S3 clients.
-	Environment map[string]string `json:"environment"`
-
-	cmd *exec.Cmd
+	harness.AIO
+	workDir string // the working directory of the process
 }
 
 // base returns the endpoint URL without a path.
@@ -47,17 +39,12 @@ var buildBinaries = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	cmd := exec.Command("go", "build", "-o", dir+"/", "./cmd/apus", "./cmd/apus-conform")
-	cmd.Dir = "../.."
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w\n%s", err, out)
-	}
-	return dir, nil
+	return dir, harness.Build("../..", dir)
 })
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if dir, err := buildBinaries(); err == nil {
+	if dir, _ := buildBinaries(); dir != "" {
 		os.RemoveAll(dir)
 	}
 	os.Exit(code)
@@ -67,7 +54,7 @@ func bin(t *testing.T, name string) string {
 	t.Helper()
 	dir, err := buildBinaries()
 	if err != nil {
-		t.Fatalf("building the commands: %v", err)
+		t.Fatal(err)
 	}
 	return filepath.Join(dir, name)
 }
@@ -83,58 +70,24 @@ func startAIO(t *testing.T, dir string) *aio {
 // launch starts cmd, which must run apus aio on dir.
 func launch(t *testing.T, cmd *exec.Cmd, dir string) *aio {
 	t.Helper()
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	a := &aio{cmd: cmd}
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
 		if t.Failed() {
 			log, _ := os.ReadFile(filepath.Join(dir, "apus.log"))
-			t.Logf("stderr: %s\nlog: %s", stderr.String(), tail(log, 8<<10))
+			t.Logf("log: %s", harness.Tail(string(log), 8<<10))
 		}
 	})
-	line := make(chan string, 1)
-	go func() {
-		text, _ := bufio.NewReader(out).ReadString('\n')
-		line <- text
-		_, _ = io.Copy(io.Discard, out)
-	}()
-	select {
-	case text := <-line:
-		if err := json.Unmarshal([]byte(text), a); err != nil {
-			t.Fatalf("apus aio printed %q: %v", text, err)
-		}
-	case <-time.After(startTimeout):
-		t.Fatalf("apus aio did not start within %v", startTimeout)
-	}
-	return a
+	started, err := harness.StartAIO(cmd, startTimeout)
+	require.NoError(t, err)
+	started.Process.KillAfter(t)
+	return &aio{AIO: *started, workDir: cmd.Dir}
 }
-
-func tail(b []byte, n int) []byte { return b[max(0, len(b)-n):] }
 
 // stop sends SIGTERM and expects a clean exit.
 func (a *aio) stop(t *testing.T) {
 	t.Helper()
-	if err := a.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- a.cmd.Wait() }()
-	select {
-	case err := <-ended:
-		if err != nil {
-			t.Errorf("after SIGTERM: %v", err)
-		}
-	case <-time.After(startTimeout):
-		t.Errorf("still running %v after SIGTERM", startTimeout)
+	require.NoError(t, a.Process.Signal(syscall.SIGTERM))
+	if err := a.Process.WaitWithin(startTimeout); err != nil {
+		t.Errorf("after SIGTERM: %v", err)
 	}
 }
 

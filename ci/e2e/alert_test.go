@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"apus/ci/harness"
 )
 
 // TestAlert monitors a cluster with a real Prometheus and removes a device. The alert in
@@ -68,10 +70,8 @@ func TestAlertsOfManagedCluster(t *testing.T) {
 	p.await(t, "the leader reports three machines", func() bool { return p.query(t, `sum(swift_cluster_machine_up)`) == "3" })
 	awaitAlerts()
 
-	for _, cmd := range []*exec.Cmd{m.agents[3], m.servers[3]} {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	}
+	m.agents[3].Kill()
+	m.servers[3].Kill()
 	short := []string{"SwiftCopiesShort account", "SwiftCopiesShort container", "SwiftCopiesShort object"}
 	awaitAlerts(append(short, "SwiftDaemonDown s3", "SwiftMachineDown s3")...)
 	m.awaitHealthcheck(1, http.StatusOK)
@@ -89,7 +89,7 @@ func TestAlertsOfManagedCluster(t *testing.T) {
 func exportMetrics(t *testing.T, dir string) (targets []string) {
 	t.Helper()
 	for _, files := range []string{"node1/*-server.conf", "node2/*-server.conf", "node3/*-server.conf", "node4/*-server.conf", "proxy-server.conf"} {
-		port := anyPort(t)
+		port := harness.Port(t)
 		targets = append(targets, fmt.Sprintf("127.0.0.1:%d", port))
 		names, err := filepath.Glob(filepath.Join(dir, "etc", files))
 		if err != nil || len(names) == 0 {
@@ -129,22 +129,15 @@ func startPrometheus(t *testing.T, config string) prometheus {
 			t.Fatal(err)
 		}
 	}
-	addr := fmt.Sprintf("127.0.0.1:%d", anyPort(t))
+	addr := fmt.Sprintf("127.0.0.1:%d", harness.Port(t))
 	cmd := exec.Command("prometheus", "--config.file="+filepath.Join(dir, "prometheus.yml"),
 		"--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+addr)
-	log := &output{}
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
+	p, err := harness.Start(cmd)
+	if err != nil {
 		t.Fatalf("%v; run ci/monitoring/install to install Prometheus", err)
 	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		if t.Failed() {
-			t.Logf("%s", log)
-		}
-	})
-	awaitListener(t, addr)
+	p.KillAfter(t)
+	awaitListener(t, p, addr)
 	return prometheus("http://" + addr)
 }
 

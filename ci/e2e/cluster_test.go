@@ -10,6 +10,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
+	"apus/ci/harness"
 	"apus/ci/tenants"
 	"apus/impl/host/real"
 	"apus/impl/ring"
@@ -19,19 +22,18 @@ import (
 // cluster is a proxy and storage nodes with two devices each, all in separate processes, with
 // rings built by ring-builder. Each configuration directory represents one machine.
 type cluster struct {
-	t     *testing.T
-	dir   string
-	log   *output
-	nodes map[int]*storageNode
-	proxy string // its address
-	// cmd runs the proxy.
-	cmd *exec.Cmd
+	t            *testing.T
+	dir          string
+	log          *harness.Buffer
+	nodes        map[int]*storageNode
+	proxy        string // its address
+	proxyProcess *harness.Process
 }
 
 // storageNode is a storage node process.
 type storageNode struct {
-	cmd   *exec.Cmd
-	ports map[string]int // by server kind
+	process *harness.Process
+	ports   map[string]int // by server kind
 }
 
 var kinds = []string{"account", "container", "object"}
@@ -79,26 +81,25 @@ interval = 1
 // startCluster starts a cluster with the given number of nodes, each in its own zone.
 func startCluster(t *testing.T, nodes int) *cluster {
 	t.Helper()
-	c := &cluster{t: t, dir: t.TempDir(), log: &output{}, nodes: map[int]*storageNode{}}
+	c := &cluster{t: t, dir: t.TempDir(), log: &harness.Buffer{}, nodes: map[int]*storageNode{}}
 	for _, kind := range kinds {
 		c.ring(kind, "create", "4", "3", "1")
 	}
-	port := anyPort(t)
+	port := harness.Port(t)
 	c.proxy = fmt.Sprintf("127.0.0.1:%d", port)
 	c.configure("proxy", "proxy-server.conf", fmt.Sprintf(proxyConf, port, c.path("proxy")))
 	for n := 1; n <= nodes; n++ {
 		c.add(n, n)
 	}
 	c.rebalance()
-	for _, m := range c.nodes {
-		c.start(m.cmd)
+	for n := range c.nodes {
+		c.startNode(n, bin(t, "apus"))
 	}
 	for _, m := range c.nodes {
 		m.await(t)
 	}
-	c.cmd = exec.Command(bin(t, "apus"), "proxy-server", c.path("proxy", "proxy-server.conf"))
-	c.start(c.cmd)
-	awaitListener(t, c.proxy)
+	c.proxyProcess = c.start(bin(t, "apus"), "proxy-server", c.path("proxy", "proxy-server.conf"))
+	awaitListener(t, c.proxyProcess, c.proxy)
 	return c
 }
 
@@ -118,19 +119,24 @@ func (c *cluster) configure(machine, file, text string) {
 	}
 }
 
-// start starts a command and stops it when the test ends.
-func (c *cluster) start(cmd *exec.Cmd) {
+// start starts a program that writes to the cluster's log, and stops it when the test ends.
+func (c *cluster) start(program string, args ...string) *harness.Process {
 	c.t.Helper()
-	cmd.Stdout, cmd.Stderr = c.log, c.log
-	if err := cmd.Start(); err != nil {
-		c.t.Fatal(err)
-	}
+	cmd := exec.Command(program, args...)
+	cmd.Stderr = c.log
+	p, err := harness.Start(cmd)
+	require.NoError(c.t, err)
 	c.t.Cleanup(func() {
-		if cmd.ProcessState == nil {
-			_ = cmd.Process.Signal(syscall.SIGTERM)
-			_ = cmd.Wait()
-		}
+		_ = p.Signal(syscall.SIGTERM) // the test may have stopped it
+		_ = p.Wait()
 	})
+	return p
+}
+
+// startNode starts node n with the given apus binary, without waiting for it.
+func (c *cluster) startNode(n int, program string) {
+	c.t.Helper()
+	c.nodes[n].process = c.start(program, "node", c.path(fmt.Sprint("node", n)))
 }
 
 // ring runs ring-builder, which must not fail. Exit status 1 is a warning.
@@ -148,14 +154,14 @@ func (c *cluster) ring(kind string, args ...string) {
 func (c *cluster) add(n, zone int) {
 	c.t.Helper()
 	machine := fmt.Sprint("node", n)
-	m := &storageNode{cmd: exec.Command(bin(c.t, "apus"), "node", c.path(machine)), ports: map[string]int{}}
+	m := &storageNode{ports: map[string]int{}}
 	for _, device := range []string{"sda", "sdb"} {
 		if err := os.MkdirAll(c.path(machine, "srv", device), 0o755); err != nil {
 			c.t.Fatal(err)
 		}
 	}
 	for _, kind := range kinds {
-		port := anyPort(c.t)
+		port := harness.Port(c.t)
 		m.ports[kind] = port
 		c.configure(machine, kind+"-server.conf", fmt.Sprintf(storageConf, port, c.path(machine), c.path(machine, "srv"), kind))
 		for _, device := range []string{"sda", "sdb"} {
@@ -189,7 +195,7 @@ func (c *cluster) rebalance() {
 func (m *storageNode) await(t *testing.T) {
 	t.Helper()
 	for _, port := range m.ports {
-		awaitListener(t, fmt.Sprint("127.0.0.1:", port))
+		awaitListener(t, m.process, fmt.Sprint("127.0.0.1:", port))
 	}
 }
 
@@ -201,14 +207,13 @@ func (c *cluster) replace(old, replacement int) {
 		c.ring(kind, "remove", "--yes", fmt.Sprint("127.0.0.1:", port))
 	}
 	c.add(replacement, old)
-	_ = m.cmd.Process.Kill()
-	_ = m.cmd.Wait()
+	m.process.Kill()
 	delete(c.nodes, old)
 	if err := os.RemoveAll(c.path(fmt.Sprint("node", old))); err != nil {
 		c.t.Fatal(err)
 	}
 	c.rebalance()
-	c.start(c.nodes[replacement].cmd)
+	c.startNode(replacement, bin(c.t, "apus"))
 	c.nodes[replacement].await(c.t)
 }
 

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"apus/ci/harness"
 )
 
 // TestDeployment runs the shell blocks of docs/reference/manual-setup.md on loopback. testdata/deployment.sh
@@ -32,7 +34,7 @@ func TestDeployment(t *testing.T) {
 	}
 	w := &walkthrough{top: t.TempDir(), ports: map[string]string{}}
 	for _, port := range []string{"443", "6200", "6201", "6202", "8080", "11211"} {
-		w.ports[port] = fmt.Sprint(anyPort(t))
+		w.ports[port] = fmt.Sprint(harness.Port(t))
 	}
 	out := w.run(t, w.script(t))
 
@@ -115,7 +117,7 @@ func (w *walkthrough) run(t *testing.T, script string) string {
 	syslog, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(w.top, "log")})
 	require.NoError(t, err)
 	defer syslog.Close()
-	log := &output{}
+	log := &harness.Buffer{}
 	go func() { _, _ = io.Copy(log, syslog) }() // until it is closed
 
 	const done = "== the end of the page"
@@ -132,7 +134,7 @@ func (w *walkthrough) run(t *testing.T, script string) string {
 	cmd.WaitDelay = startTimeout
 	out, _ := cmd.CombinedOutput() // the script always ends by killing its process group
 	if !strings.Contains(string(out), done) {
-		t.Fatalf("output:\n%s\nlog:\n%s", tail(out, 6<<10), tail([]byte(log.String()), 4<<10))
+		t.Fatalf("output:\n%s\nlog:\n%s", harness.Tail(string(out), 6<<10), harness.Tail(log.String(), 4<<10))
 	}
 	t.Log(strings.Join(regexp.MustCompile(`(?m)^== .*`).FindAllString(string(out), -1), "\n"))
 	return string(out)

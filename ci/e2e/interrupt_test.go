@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"apus/ci/harness"
 )
 
 // SIGINT at a confirmation prompt ends the command without making changes.
@@ -53,7 +55,7 @@ func TestInterruptTwice(t *testing.T) {
 func interrupt(t *testing.T, blocked func(output string) bool, repeatedly bool, args ...string) {
 	t.Helper()
 	cmd := exec.Command(bin(t, "apus"), args...)
-	out := &output{}
+	out := &harness.Buffer{}
 	cmd.Stdout, cmd.Stderr = out, out
 	in, stdinWriter := io.Pipe()
 	defer stdinWriter.Close()

@@ -17,6 +17,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"apus/ci/harness"
 )
 
 // managed is a managed cluster whose machines are directories and loopback addresses.
@@ -24,15 +26,15 @@ type managed struct {
 	*cluster
 	network, token, key string
 	port                int
-	agents, servers     map[int]*exec.Cmd
+	agents, servers     map[int]*harness.Process
 	// program returns the apus of a machine.
 	program func(n int) string
 }
 
 func newManaged(t *testing.T) *managed {
 	m := &managed{
-		cluster: &cluster{t: t, dir: t.TempDir(), log: &output{}}, port: anyPort(t),
-		network: fmt.Sprintf("127.%d.%d.", 100+rand.IntN(100), rand.IntN(250)), agents: map[int]*exec.Cmd{}, servers: map[int]*exec.Cmd{},
+		cluster: &cluster{t: t, dir: t.TempDir(), log: &harness.Buffer{}}, port: harness.Port(t),
+		network: fmt.Sprintf("127.%d.%d.", 100+rand.IntN(100), rand.IntN(250)), agents: map[int]*harness.Process{}, servers: map[int]*harness.Process{},
 	}
 	m.program = func(int) string { return bin(t, "apus") }
 	for _, dir := range []string{m.dir, filepath.Dir(m.dir)} { // if there is a user swift, root's processes switch to it
@@ -40,7 +42,7 @@ func newManaged(t *testing.T) *managed {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("%s", tail([]byte(m.log.String()), 6000))
+			t.Logf("%s", harness.Tail(m.log.String(), 6000))
 		}
 	})
 	return m
@@ -85,20 +87,18 @@ func (m *managed) refused(message string, n int, args ...string) {
 }
 
 func (m *managed) startAgent(n int) {
-	m.agents[n] = exec.Command(m.program(n), "cluster", "agent", "--dir", m.etc(n))
-	m.start(m.agents[n])
-	awaitListener(m.t, fmt.Sprint(m.network, n, ":6204"))
+	m.agents[n] = m.start(m.program(n), "cluster", "agent", "--dir", m.etc(n))
+	awaitListener(m.t, m.agents[n], fmt.Sprint(m.network, n, ":6204"))
 }
 
 func (m *managed) boot(n int) {
 	m.startAgent(n)
-	m.servers[n] = exec.Command(m.program(n), "node", "--follow", m.etc(n))
-	m.start(m.servers[n])
+	m.servers[n] = m.start(m.program(n), "node", "--follow", m.etc(n))
 }
 
-func (m *managed) stop(cmd *exec.Cmd) {
-	require.NoError(m.t, cmd.Process.Signal(syscall.SIGTERM))
-	require.NoError(m.t, cmd.Wait())
+func (m *managed) stop(p *harness.Process) {
+	require.NoError(m.t, p.Signal(syscall.SIGTERM))
+	require.NoError(m.t, p.Wait())
 }
 
 // await waits until the status on machine n has a text.
@@ -232,7 +232,7 @@ func (m *managed) checkMistakes() {
 	m.disk(4, "used/objects/7")
 	other := newManaged(m.t)
 	other.network = m.network
-	other.run(9, append([]string{"init", other.disk(9, "a"), "--port", fmt.Sprint(anyPort(m.t))}, other.place(9)...)...)
+	other.run(9, append([]string{"init", other.disk(9, "a"), "--port", fmt.Sprint(harness.Port(m.t))}, other.place(9)...)...)
 
 	m.refused("mistyped", 4, join(m.token[:len(m.token)-2])...)
 	m.refused("cannot reach", 4, join(other.token)...)

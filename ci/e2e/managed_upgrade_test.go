@@ -34,7 +34,7 @@ func TestManagedUpgrade(t *testing.T) {
 	for n := 1; n <= 3; n++ {
 		require.NotContains(t, m.run(1, "history"), "default options")
 		m.install(n, bin(t, "apus"))
-		require.NoError(t, m.servers[n].Process.Signal(syscall.SIGUSR1))
+		require.NoError(t, m.servers[n].Signal(syscall.SIGUSR1))
 		m.stop(m.agents[n])
 		m.startAgent(n)
 		m.await(n, `^Healthy: `)

@@ -52,7 +52,7 @@ func TestMemory(t *testing.T) {
 	}
 	checkMemoryLimit(t, s)
 	a.stop(t)
-	if left, err := filepath.Glob(filepath.Join(a.cmd.Dir, "*")); err != nil || len(left) > 0 {
+	if left, err := filepath.Glob(filepath.Join(a.workDir, "*")); err != nil || len(left) > 0 {
 		t.Errorf("files left behind: %q, %v", left, err)
 	}
 }

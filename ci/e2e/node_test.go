@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"io"
 	"net"
 	"os/exec"
 	"path/filepath"
@@ -8,7 +9,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"apus/ci/harness"
 )
 
 // TestNodes runs a cluster created by aio as "apus node", with one directory per node. It must
@@ -26,22 +30,15 @@ func TestNodes(t *testing.T) {
 	if err != nil || len(dirs) != 4 {
 		t.Fatalf("%d nodes in %s: %v", len(dirs), etc, err)
 	}
-	a.cmd = exec.Command(bin(t, "apus"), append([]string{"node", etc}, dirs...)...)
-	var log output
-	a.cmd.Stderr = &log
-	if err := a.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = a.cmd.Process.Kill()
-		_ = a.cmd.Wait()
-		if t.Failed() {
-			t.Logf("stderr: %s", log.String())
-		}
-	})
-	awaitListener(t, strings.TrimPrefix(a.base(t), "http://"))
+	var log harness.Buffer
+	cmd := exec.Command(bin(t, "apus"), append([]string{"node", etc}, dirs...)...)
+	cmd.Stdout, cmd.Stderr = io.Discard, &log
+	a.Process, err = harness.Start(cmd)
+	require.NoError(t, err)
+	a.Process.KillAfter(t)
+	awaitListener(t, a.Process, strings.TrimPrefix(a.base(t), "http://"))
 	for port := range storagePorts(t, dir) {
-		awaitListener(t, net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
+		awaitListener(t, a.Process, net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 	}
 	s = login(t, a)
 	if got := s.want(t, 200, "GET", "/c/before", ""); got != "kept" {
@@ -54,9 +51,9 @@ func TestNodes(t *testing.T) {
 
 // reloadNodes triggers a seamless reload under load. No request may fail, either between
 // client and proxy or between proxy and storage nodes.
-func reloadNodes(t *testing.T, a *aio, s *session, log *output) {
+func reloadNodes(t *testing.T, a *aio, s *session, log *harness.Buffer) {
 	t.Helper()
-	if err := a.cmd.Process.Signal(syscall.SIGUSR1); err != nil {
+	if err := a.Process.Signal(syscall.SIGUSR1); err != nil {
 		t.Fatal(err)
 	}
 	left := 20 // requests after the new process has taken over
@@ -78,17 +75,8 @@ func reloadNodes(t *testing.T, a *aio, s *session, log *output) {
 	}
 }
 
-// awaitListener waits until addr accepts connections.
-func awaitListener(t *testing.T, addr string) {
+// awaitListener waits until p accepts connections on addr.
+func awaitListener(t *testing.T, p *harness.Process, addr string) {
 	t.Helper()
-	for begun := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		c, err := net.DialTimeout("tcp", addr, time.Second)
-		if err == nil {
-			c.Close()
-			return
-		}
-		if time.Since(begun) > startTimeout {
-			t.Fatalf("nothing is listening on %s after %v: %v", addr, startTimeout, err)
-		}
-	}
+	require.NoError(t, p.AwaitListener(t.Context(), startTimeout, addr))
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/ci/harness"
 	"apus/impl/client/nodetls/nodetlstest"
 )
 
@@ -27,7 +28,7 @@ func TestNodeTLS(t *testing.T) {
 	c := &tlsCluster{cluster: startCluster(t, 3), ca: nodetlstest.NewCA()}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("log: %s", tail([]byte(c.log.String()), 8<<10))
+			t.Logf("log: %s", harness.Tail(c.log.String(), 8<<10))
 		}
 	})
 	c.editProxy("[filter:tempauth]", "active_fernet_key_id = k\nfernet_key_k = "+strings.Repeat("A", 43)+"=") // tokens outlive a reload
@@ -73,15 +74,15 @@ func (c *tlsCluster) write(machine, name, text string) {
 }
 
 // reload reloads a machine seamlessly, and returns when the new worker has taken over.
-func (c *tlsCluster) reload(cmd *exec.Cmd) {
+func (c *tlsCluster) reload(p *harness.Process) {
 	takeovers := func() int { return strings.Count(c.log.String(), "a new process has taken over") }
 	before := takeovers()
-	require.NoError(c.t, cmd.Process.Signal(syscall.SIGUSR1))
+	require.NoError(c.t, p.Signal(syscall.SIGUSR1))
 	eventually(c.t, "a new worker takes over", func() bool { return takeovers() > before })
 }
 
-func (c *tlsCluster) awaitOldWorkers(cmd *exec.Cmd) {
-	eventually(c.t, "the old workers exit", func() bool { return len(children(c.t, cmd.Process.Pid)) == 1 })
+func (c *tlsCluster) awaitOldWorkers(p *harness.Process) {
+	eventually(c.t, "the old workers exit", func() bool { return len(children(c.t, p.PID())) == 1 })
 }
 
 // editProxy adds options to a section of the proxy's configuration, and reloads the proxy.
@@ -90,8 +91,8 @@ func (c *tlsCluster) editProxy(section, options string) {
 	require.NoError(c.t, err)
 	c.write("proxy", "proxy-server.conf", strings.Replace(string(text), section, section+"\n"+options, 1))
 	http.DefaultClient.CloseIdleConnections()
-	c.reload(c.cmd)
-	c.awaitOldWorkers(c.cmd)
+	c.reload(c.proxyProcess)
+	c.awaitOldWorkers(c.proxyProcess)
 }
 
 // setMode changes the mode of one machine after the other, and lets some requests pass after each.
@@ -99,7 +100,7 @@ func (c *tlsCluster) setMode(mode string, load *loadClients) {
 	const hash = "[swift-hash]\nswift_hash_path_suffix = x\n"
 	section := "[node-tls]\nmode = " + mode + "\n"
 	machines := []string{"node1", "proxy", "node2", "node3"}
-	cmds := []*exec.Cmd{c.nodes[1].cmd, c.cmd, c.nodes[2].cmd, c.nodes[3].cmd}
+	processes := []*harness.Process{c.nodes[1].process, c.proxyProcess, c.nodes[2].process, c.nodes[3].process}
 	for i, machine := range machines {
 		c.write(machine, "tls/ca.pem", c.ca.CertPEM)
 		c.write(machine, "tls/node.pem", c.issue().PEM())
@@ -110,25 +111,24 @@ func (c *tlsCluster) setMode(mode string, load *loadClients) {
 		} else {
 			c.write(machine, "swift.conf", hash+section)
 		}
-		c.reload(cmds[i])
+		c.reload(processes[i])
 		before := load.requests.Load()
 		eventually(c.t, "requests complete", func() bool { return load.requests.Load() >= before+20 || c.t.Failed() })
 		require.False(c.t, c.t.Failed(), "after %s has changed to %s", machine, mode)
 	}
-	for _, cmd := range cmds {
-		c.awaitOldWorkers(cmd)
+	for _, p := range processes {
+		c.awaitOldWorkers(p)
 	}
 }
 
 // checkReplication checks that a node receives the container and the object that it has missed.
 func (c *tlsCluster) checkReplication(s *session) {
 	n := c.nodes[1]
-	require.NoError(c.t, n.cmd.Process.Signal(syscall.SIGTERM))
-	require.NoError(c.t, n.cmd.Wait())
+	require.NoError(c.t, n.process.Signal(syscall.SIGTERM))
+	require.NoError(c.t, n.process.Wait())
 	s.want(c.t, 201, "PUT", "/missed", "")
 	s.want(c.t, 201, "PUT", "/missed/o", "body")
-	n.cmd = exec.Command(bin(c.t, "apus"), "node", c.path("node1"))
-	c.start(n.cmd)
+	c.startNode(1, bin(c.t, "apus"))
 	n.await(c.t)
 
 	transport := &http.Transport{TLSClientConfig: c.clientConfig()}
@@ -189,8 +189,8 @@ func (c *tlsCluster) checkProxyCertificate() {
 		return conn.ConnectionState().PeerCertificates[0].Equal(cert.Leaf)
 	}
 	require.True(c.t, serves(first))
-	workers := children(c.t, c.cmd.Process.Pid)
+	workers := children(c.t, c.proxyProcess.PID())
 	c.write("proxy", "public.pem", second.PEM())
 	eventually(c.t, "the proxy serves the new certificate", func() bool { return serves(second) })
-	require.Equal(c.t, workers, children(c.t, c.cmd.Process.Pid))
+	require.Equal(c.t, workers, children(c.t, c.proxyProcess.PID()))
 }

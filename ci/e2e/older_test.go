@@ -242,10 +242,10 @@ func makeArchive(t *testing.T, program, name string, end syscall.Signal) {
 	storeSampleData(t, s)
 	s.want(t, 201, "PUT", "/plain/last", "written right before the end")
 	text := dumpAccount(t, s)
-	if err := a.cmd.Process.Signal(end); err != nil {
+	if err := a.Process.Signal(end); err != nil {
 		t.Fatal(err)
 	}
-	_ = a.cmd.Wait() // termination by a signal is reported as an error
+	_ = a.Process.Wait() // termination by a signal is reported as an error
 	if err := os.WriteFile(name+".txt", []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}

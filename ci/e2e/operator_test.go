@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"apus/ci/harness"
 	"apus/impl/host/real"
 	"apus/impl/tools/layout"
 )
@@ -23,7 +24,7 @@ type machine struct {
 	t     *testing.T
 	dir   string
 	proxy string // address
-	log   *output
+	log   *harness.Buffer
 }
 
 func newMachine(t *testing.T) *machine {
@@ -33,7 +34,7 @@ func newMachine(t *testing.T) *machine {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	m := &machine{t: t, dir: dir, log: &output{}}
+	m := &machine{t: t, dir: dir, log: &harness.Buffer{}}
 	m.startSyslog()
 	m.configure()
 	m.install()
@@ -45,7 +46,7 @@ func newMachine(t *testing.T) *machine {
 	t.Cleanup(func() {
 		_, _ = m.init("all", "kill", "--kill-after-timeout", "-k", "60")
 		if t.Failed() {
-			t.Logf("log: %s", tail([]byte(m.log.String()), 16<<10))
+			t.Logf("log: %s", harness.Tail(m.log.String(), 16<<10))
 		}
 	})
 	return m
@@ -86,11 +87,11 @@ func (m *machine) configure() {
 	}
 	n := layout.Node{
 		Name: "node", IP: "127.0.0.1", Region: 1, Zone: 1, Devices: []string{"d1", "d2", "d3"},
-		Ports:   layout.Ports{Object: anyPort(m.t), Container: anyPort(m.t), Account: anyPort(m.t)},
+		Ports:   layout.Ports{Object: harness.Port(m.t), Container: harness.Port(m.t), Account: harness.Port(m.t)},
 		ConfDir: etc, SwiftDir: etc, DeviceDir: m.path("srv"),
 	}
 	c.Nodes = []layout.Node{n}
-	p := layout.Proxy{Name: "proxy", IP: "127.0.0.1", Port: anyPort(m.t), ConfDir: etc, SwiftDir: etc}
+	p := layout.Proxy{Name: "proxy", IP: "127.0.0.1", Port: harness.Port(m.t), ConfDir: etc, SwiftDir: etc}
 	m.proxy = net.JoinHostPort(p.IP, strconv.Itoa(p.Port))
 	hfs := real.New("e2e", slog.New(slog.DiscardHandler)).FS
 	rings, err := c.Rings()
@@ -163,7 +164,7 @@ func (m *machine) runsInstalledBinary(server string) bool {
 		m.t.Fatal(err)
 	}
 	for _, worker := range children(m.t, m.pid(server)) {
-		if program, err := os.Stat("/proc/" + worker + "/exe"); err == nil && os.SameFile(program, installed) {
+		if program, err := os.Stat(fmt.Sprintf("/proc/%d/exe", worker)); err == nil && os.SameFile(program, installed) {
 			return true
 		}
 	}
@@ -218,7 +219,7 @@ func TestInit(t *testing.T) {
 // A server uses the socket that systemd opened, and serves clients that connected before it
 // started.
 func TestSocketActivation(t *testing.T) {
-	s := newServer(t, anyPort(t))
+	s := newServer(t, harness.Port(t))
 	l, err := net.Listen("tcp", s.addr)
 	if err != nil {
 		t.Fatal(err)

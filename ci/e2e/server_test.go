@@ -2,7 +2,7 @@ package e2e
 
 import (
 	"bufio"
-	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -17,35 +17,18 @@ import (
 	"testing"
 	"time"
 
-	"apus/ci/interop/peer"
+	"github.com/stretchr/testify/require"
+
+	"apus/ci/harness"
 )
 
 // server is an object server run by "apus object-server".
 type server struct {
-	t    *testing.T
-	dir  string // holds the device srv/sda1
-	addr string
-	cmd  *exec.Cmd
-	out  *output
-	done chan error
-}
-
-// output collects a command's output. It is safe for concurrent use.
-type output struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (o *output) Write(p []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.b.Write(p)
-}
-
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.b.String()
+	t       *testing.T
+	dir     string // holds the device srv/sda1
+	addr    string
+	process *harness.Process
+	out     *harness.Buffer // shared by the processes of all starts
 }
 
 // newServer writes a configuration that other users can read.
@@ -56,7 +39,7 @@ func newServer(t *testing.T, port int) *server {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	s := &server{t: t, dir: dir, addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), out: &output{}}
+	s := &server{t: t, dir: dir, addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), out: &harness.Buffer{}}
 	for _, d := range []string{"", "srv", "srv/sda1"} {
 		if err := os.MkdirAll(filepath.Join(dir, d), 0o755); err != nil {
 			t.Fatal(err)
@@ -97,27 +80,18 @@ func (s *server) start(env ...string) {
 // run starts cmd as the server and waits until it accepts connections.
 func (s *server) run(cmd *exec.Cmd) {
 	s.t.Helper()
-	s.cmd = cmd
-	s.cmd.Stdout, s.cmd.Stderr = s.out, s.out
-	s.cmd.WaitDelay = time.Second // a worker that is still running also holds the pipe
-	if err := s.cmd.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-	done := make(chan error, 1)
-	s.done = done
-	go func() { done <- cmd.Wait() }()
-	s.t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		if s.t.Failed() {
-			s.t.Logf("output: %s", s.out)
-		}
-	})
-	awaitListener(s.t, s.addr)
+	cmd.Stderr = s.out
+	cmd.WaitDelay = time.Second // a worker that is still running also holds the pipe
+	var err error
+	s.process, err = harness.Start(cmd)
+	require.NoError(s.t, err)
+	s.process.KillAfter(s.t)
+	awaitListener(s.t, s.process, s.addr)
 }
 
 func (s *server) signal(sig syscall.Signal) {
 	s.t.Helper()
-	if err := s.cmd.Process.Signal(sig); err != nil {
+	if err := s.process.Signal(sig); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -125,13 +99,8 @@ func (s *server) signal(sig syscall.Signal) {
 // awaitExit expects the command to exit successfully.
 func (s *server) awaitExit() {
 	s.t.Helper()
-	select {
-	case err := <-s.done:
-		if err != nil && err != exec.ErrWaitDelay {
-			s.t.Errorf("the server exited with %v", err)
-		}
-	case <-time.After(startTimeout):
-		s.t.Fatalf("the server has not exited after %v", startTimeout)
+	if err := s.process.WaitWithin(startTimeout); !errors.Is(err, exec.ErrWaitDelay) {
+		require.NoError(s.t, err)
 	}
 }
 
@@ -142,25 +111,17 @@ func (s *server) awaitOutput(text string, count int) {
 }
 
 // workers returns the PIDs of the command's child processes.
-func (s *server) workers() []string {
+func (s *server) workers() []int {
 	s.t.Helper()
-	return children(s.t, s.cmd.Process.Pid)
+	return children(s.t, s.process.PID())
 }
 
 // children returns the PIDs of the children of a process.
-func children(t *testing.T, parent int) []string {
+func children(t *testing.T, parent int) []int {
 	t.Helper()
-	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", parent))
-	if err != nil || len(tasks) == 0 {
-		t.Fatalf("process %d has exited, or %v", parent, err)
-	}
-	var all []string
-	for _, task := range tasks {
-		if some, err := os.ReadFile(task); err == nil { // the thread may have exited
-			all = append(all, strings.Fields(string(some))...)
-		}
-	}
-	return all
+	pids, err := harness.Children(parent)
+	require.NoError(t, err)
+	return pids
 }
 
 func eventually(t *testing.T, what string, ok func() bool) {
@@ -172,7 +133,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// freePort returns the first unused port at or above first.
+// freePort returns the first unused port at or above first. It is for privileged ports, which harness.Port does not return.
 func freePort(t *testing.T, first int) int {
 	t.Helper()
 	for port := first; port < first+100; port++ {
@@ -183,18 +144,6 @@ func freePort(t *testing.T, first int) int {
 	}
 	t.Fatalf("no port from %d on is free", first)
 	return 0
-}
-
-var ports = peer.NewPorts()
-
-// anyPort returns a free port.
-func anyPort(t *testing.T) int {
-	t.Helper()
-	port, err := ports.Take()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return port
 }
 
 // upload is a PUT in progress.

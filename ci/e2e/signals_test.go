@@ -13,12 +13,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"apus/ci/harness"
 )
 
 // SIGUSR1 replaces the worker with a new process. The server's PID stays the same, no
 // connection is refused, and requests in progress succeed.
 func TestReload(t *testing.T) {
-	s := newServer(t, anyPort(t))
+	s := newServer(t, harness.Port(t))
 	s.start()
 	first := s.workers()
 	stop := s.startClients(4)
@@ -30,7 +32,7 @@ func TestReload(t *testing.T) {
 	before := s.workers()
 	s.signal(syscall.SIGUSR1)
 	eventually(t, "the next worker is starting", func() bool {
-		return slices.ContainsFunc(s.workers(), func(w string) bool { return !slices.Contains(before, w) })
+		return slices.ContainsFunc(s.workers(), func(w int) bool { return !slices.Contains(before, w) })
 	})
 	s.signal(syscall.SIGUSR1) // while that worker is starting
 	s.awaitOutput("a new process has taken over", 5)
@@ -49,14 +51,14 @@ func TestReload(t *testing.T) {
 
 // A reload with an invalid configuration leaves the server running unchanged.
 func TestFailedReload(t *testing.T) {
-	s := newServer(t, anyPort(t))
+	s := newServer(t, harness.Port(t))
 	s.startNotifying()
 	worker := s.workers()
 	s.configure("backlog = many")
 	if out, err := exec.Command(bin(t, "apus"), "object-server", filepath.Join(s.dir, "object-server.conf"), "--test-config").CombinedOutput(); err == nil || !strings.Contains(string(out), "backlog") {
 		t.Errorf("--test-config printed %q, %v", out, err)
 	}
-	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: fmt.Sprintf("@swift-notifications\x00%d", s.cmd.Process.Pid), Net: "unixgram"})
+	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: fmt.Sprintf("@swift-notifications\x00%d", s.process.PID()), Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +73,7 @@ func TestFailedReload(t *testing.T) {
 		}
 	}
 	if now := s.workers(); len(now) != 1 || now[0] != worker[0] {
-		t.Errorf("worker %s was replaced by %s", worker, now)
+		t.Errorf("worker %v was replaced by %v", worker, now)
 	}
 	s.configure("")
 	if out, err := exec.Command(bin(t, "apus"), "object-server", filepath.Join(s.dir, "object-server.conf"), "-t").CombinedOutput(); err != nil {
@@ -86,8 +88,8 @@ func TestFailedReload(t *testing.T) {
 // On SIGHUP the server exits immediately, so that the next one can start, while requests in
 // progress run to completion.
 func TestHangup(t *testing.T) {
-	s := newServer(t, anyPort(t))
-	s.configure(fmt.Sprintf("prometheus_port = %d", anyPort(t)))
+	s := newServer(t, harness.Port(t))
+	s.configure(fmt.Sprintf("prometheus_port = %d", harness.Port(t)))
 	s.start()
 	slow := s.beginUpload("slow")
 	s.signal(syscall.SIGHUP)
@@ -104,12 +106,12 @@ func TestHangup(t *testing.T) {
 
 // A killed server leaves no worker behind.
 func TestKilled(t *testing.T) {
-	s := newServer(t, anyPort(t))
+	s := newServer(t, harness.Port(t))
 	s.start()
 	worker := s.workers()
 	s.signal(syscall.SIGKILL)
 	eventually(t, "the worker has exited", func() bool {
-		_, err := os.Stat("/proc/" + worker[0])
+		_, err := os.Stat(fmt.Sprint("/proc/", worker[0]))
 		return os.IsNotExist(err)
 	})
 }
@@ -117,14 +119,10 @@ func TestKilled(t *testing.T) {
 // Some out-of-memory daemons send SIGTERM to the largest process of a machine. The server
 // keeps serving, even while the terminated worker finishes a request.
 func TestAWorkerIsTerminated(t *testing.T) {
-	s := newServer(t, anyPort(t))
+	s := newServer(t, harness.Port(t))
 	s.startNotifying()
 	slow := s.beginUpload("slow")
-	pid, err := strconv.Atoi(s.workers()[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
+	if err := syscall.Kill(s.workers()[0], syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	s.awaitOutput("a new process has taken over", 1)
@@ -137,15 +135,14 @@ func TestAWorkerIsTerminated(t *testing.T) {
 
 // A worker that dies is replaced, and no connection is refused.
 func TestAWorkerDies(t *testing.T) {
-	s := newServer(t, anyPort(t))
+	s := newServer(t, harness.Port(t))
 	expectNotification := s.startNotifying()
 	for i := range 3 {
 		worker := s.workers()
-		pid, err := strconv.Atoi(worker[0])
-		if err != nil || len(worker) != 1 {
-			t.Fatalf("the workers are %v, %v", worker, err)
+		if len(worker) != 1 {
+			t.Fatalf("the workers are %v", worker)
 		}
-		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+		if err := syscall.Kill(worker[0], syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
 		s.awaitOutput("the server process died; starting a new one", i+1)
@@ -181,7 +178,7 @@ func (s *server) startNotifying() (expect func(want string)) {
 
 // The server notifies the service manager when it is ready, reloading and stopping.
 func TestNotify(t *testing.T) {
-	s := newServer(t, anyPort(t))
+	s := newServer(t, harness.Port(t))
 	expectNotification := s.startNotifying()
 	s.signal(syscall.SIGUSR1)
 	expectNotification("RELOADING=1\nMONOTONIC_USEC=")
@@ -194,7 +191,7 @@ func TestNotify(t *testing.T) {
 // A server closes its standard output and error once it accepts connections. swift-init waits
 // for that.
 func TestOutputClosesWhenReady(t *testing.T) {
-	s := newServer(t, anyPort(t))
+	s := newServer(t, harness.Port(t))
 	socket := filepath.Join(s.dir, "log")
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	if err != nil {
@@ -232,7 +229,7 @@ func TestOutputClosesWhenReady(t *testing.T) {
 
 // A server's log reaches syslog in Swift's format.
 func TestSyslog(t *testing.T) {
-	s := newServer(t, anyPort(t))
+	s := newServer(t, harness.Port(t))
 	socket := filepath.Join(s.dir, "log")
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"apus/ci/harness"
 )
 
 var (
@@ -59,7 +61,7 @@ func transcripts(page string) (all [][]shown) {
 
 // runTranscript starts the cluster of the first command on a free port, and runs the others in one shell.
 func runTranscript(t *testing.T, page string, commands []shown) {
-	dir, port := t.TempDir(), fmt.Sprint(anyPort(t))
+	dir, port := t.TempDir(), fmt.Sprint(harness.Port(t))
 	localize := strings.NewReplacer("8080", port, "9000", port).Replace
 	for i, c := range commands {
 		commands[i] = shown{localize(c.command), localize(c.output)}
@@ -79,11 +81,12 @@ func runTranscript(t *testing.T, page string, commands []shown) {
 		script += "printf '" + separator + "'\n" + c.command + "\n"
 	}
 
-	banner := &output{}
+	banner := &harness.Buffer{}
 	cluster := shell("exec " + commands[0].command + " --port " + port)
 	cluster.Stdout = banner
-	require.NoError(t, cluster.Start())
-	defer func() { _, _ = cluster.Process.Kill(), cluster.Wait() }()
+	p, err := harness.Start(cluster)
+	require.NoError(t, err)
+	p.KillAfter(t)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		assert.Regexp(c, commands[0].pattern(), banner.String())
 	}, startTimeout, 20*time.Millisecond)

@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"apus/ci/harness"
 )
 
 const (
@@ -15,7 +17,7 @@ const (
 
 // A server exits on a SIGTERM that arrives right after it starts.
 func TestSIGTERMDuringStartup(t *testing.T) {
-	s := newServer(t, anyPort(t))
+	s := newServer(t, harness.Port(t))
 	for i := range earlyStopRuns {
 		cmd := exec.Command(bin(t, "apus"), "object-server", filepath.Join(s.dir, "object-server.conf"))
 		if err := cmd.Start(); err != nil {

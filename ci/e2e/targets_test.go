@@ -20,6 +20,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"apus/ci/harness"
 )
 
 const (
@@ -183,8 +185,8 @@ func (m *managed) machineOf(c net.Conn) int {
 		if hexPort(fields[1]) != from || hexPort(fields[2]) != to {
 			continue
 		}
-		for n, cmd := range m.servers {
-			if hasOpen(strconv.Itoa(cmd.Process.Pid), "socket:["+fields[9]+"]") {
+		for n, p := range m.servers {
+			if hasOpen(p, "socket:["+fields[9]+"]") {
 				return n
 			}
 		}
@@ -193,18 +195,13 @@ func (m *managed) machineOf(c net.Conn) int {
 }
 
 // hasOpen reports whether a process, or one of its descendants, has a file open. What has gone meanwhile does not.
-func hasOpen(pid, file string) bool {
-	links, _ := filepath.Glob("/proc/" + pid + "/fd/*")
-	for _, link := range links {
-		if target, _ := os.Readlink(link); target == file {
-			return true
-		}
-	}
-	lists, _ := filepath.Glob("/proc/" + pid + "/task/*/children")
-	for _, list := range lists {
-		pids, _ := os.ReadFile(list)
-		if slices.ContainsFunc(strings.Fields(string(pids)), func(child string) bool { return hasOpen(child, file) }) {
-			return true
+func hasOpen(p *harness.Process, file string) bool {
+	for _, pid := range p.PIDs() {
+		links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
+		for _, link := range links {
+			if target, _ := os.Readlink(link); target == file {
+				return true
+			}
 		}
 	}
 	return false

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"apus/ci/harness"
 	"apus/ci/tenants"
 	"apus/impl/ring"
 )
@@ -111,7 +112,7 @@ type endpoint struct {
 func startUpgrade(t *testing.T, program string) *upgrade {
 	t.Helper()
 	seen := &tenants.OutageTracker{}
-	u := &upgrade{&cluster{t: t, dir: t.TempDir(), log: &output{}, nodes: map[int]*storageNode{}}, map[int]*endpoint{}, nil}
+	u := &upgrade{&cluster{t: t, dir: t.TempDir(), log: &harness.Buffer{}, nodes: map[int]*storageNode{}}, map[int]*endpoint{}, nil}
 	t.Cleanup(func() {
 		if t.Failed() {
 			name := "out/" + t.Name() + ".log"
@@ -121,10 +122,10 @@ func startUpgrade(t *testing.T, program string) *upgrade {
 	for _, kind := range kinds {
 		u.ring(kind, "create", "4", "3", "1")
 	}
-	u.configure("proxy", "proxy-server.conf", fmt.Sprintf(proxyConf, anyPort(t), u.path("proxy"))) // the configuration that "apus whole" uses
+	u.configure("proxy", "proxy-server.conf", fmt.Sprintf(proxyConf, harness.Port(t), u.path("proxy"))) // the configuration that "apus whole" uses
 	for n := 1; n <= 3; n++ {
 		u.add(n, n)
-		machine, port := fmt.Sprint("node", n), anyPort(t)
+		machine, port := fmt.Sprint("node", n), harness.Port(t)
 		u.configure(machine, "proxy-server.conf", withVersioning(fmt.Sprintf(proxyConf, port, u.path(machine))+suppression))
 		for _, kind := range kinds[1:] {
 			u.appendConfig(machine, kind+"-server.conf", fmt.Sprintf("[%s-updater]\ninterval = 1\n", kind))
@@ -137,7 +138,7 @@ func startUpgrade(t *testing.T, program string) *upgrade {
 	}
 	for n, e := range u.proxies {
 		u.nodes[n].await(t)
-		awaitListener(t, e.addr)
+		awaitListener(t, u.nodes[n].process, e.addr)
 	}
 	s := u.login(1)
 	s.want(t, 201, "PUT", "/c", "")
@@ -181,24 +182,23 @@ func (u *upgrade) appendConfig(machine, file, text string) {
 func (u *upgrade) run(n int, program string) {
 	u.t.Helper()
 	u.proxies[n].Older.Store(program != bin(u.t, "apus"))
-	u.nodes[n].cmd = exec.Command(program, "node", u.path(fmt.Sprint("node", n)))
-	u.start(u.nodes[n].cmd)
+	u.startNode(n, program)
 }
 
 func (u *upgrade) restart(n int, program string, end syscall.Signal) {
 	u.t.Helper()
 	m, e := u.nodes[n], u.proxies[n]
 	e.Toggle()
-	if err := m.cmd.Process.Signal(end); err != nil {
+	if err := m.process.Signal(end); err != nil {
 		u.t.Fatal(err)
 	}
-	if err := m.cmd.Wait(); err != nil && end == syscall.SIGTERM {
+	if err := m.process.Wait(); err != nil && end == syscall.SIGTERM {
 		u.t.Errorf("node %d, after SIGTERM: %v", n, err)
 	}
 	time.Sleep(outage)
 	u.run(n, program)
 	m.await(u.t)
-	awaitListener(u.t, e.addr)
+	awaitListener(u.t, m.process, e.addr)
 	e.Toggle()
 	u.t.Logf("node %d is back after %v, with an earlier version: %t", n, end, e.Older.Load())
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"apus/ci/harness"
 )
 
 // With the option user, a server started by root can listen on a privileged port, and its
@@ -32,7 +34,7 @@ func TestUser(t *testing.T) {
 	s.start()
 	for i := range 2 {
 		s.finishUpload(s.beginUpload(fmt.Sprint("o", i)))
-		status, err := os.ReadFile("/proc/" + s.workers()[0] + "/status")
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.workers()[0]))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +69,7 @@ func TestUserRefused(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can become another user")
 	}
-	s := newServer(t, anyPort(t))
+	s := newServer(t, harness.Port(t))
 	s.configure("user = nobody-of-that-name")
 	out, err := exec.Command(bin(t, "apus"), "object-server", filepath.Join(s.dir, "object-server.conf")).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "user = nobody-of-that-name") {
