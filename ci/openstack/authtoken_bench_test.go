@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/ci/bench/load"
+	"apus/ci/harness"
 	"apus/impl/daemon"
 	"apus/impl/host/real"
 	"apus/impl/tools/layout"
@@ -29,7 +30,7 @@ func startAuthProxies(t testing.TB, authtokenOptions string) (withTempauth, with
 	dir := t.TempDir()
 	node := layout.Node{
 		Name: "node", IP: "127.0.0.1", Region: 1, Zone: 1, Devices: []string{"d"}, ConfDir: dir, SwiftDir: dir, DeviceDir: filepath.Join(dir, "node"),
-		Ports: layout.Ports{Object: unusedPort(t), Container: unusedPort(t), Account: unusedPort(t)},
+		Ports: layout.Ports{Object: harness.Port(t), Container: harness.Port(t), Account: harness.Port(t)},
 	}
 	c := layout.Cluster{Nodes: []layout.Node{node}, Replicas: 1, PartPower: 4, HashSuffix: "secret", Users: layout.TestUsers(), Cache: true}
 	rings, err := c.Rings()
@@ -54,7 +55,7 @@ func startAuthProxies(t testing.TB, authtokenOptions string) (withTempauth, with
 		start(daemon.Kind(kind+"-server"), c.ServerConf(node, kind))
 	}
 	proxyConf := func() string {
-		return c.ProxyConf(layout.Proxy{IP: "127.0.0.1", Port: unusedPort(t), ConfDir: dir, SwiftDir: dir})
+		return c.ProxyConf(layout.Proxy{IP: "127.0.0.1", Port: harness.Port(t), ConfDir: dir, SwiftDir: dir})
 	}
 	return start(daemon.ProxyServer, proxyConf()),
 		start(daemon.ProxyServer, strings.Replace(proxyConf(), " s3api tempauth ", " authtoken s3api keystoneauth ", 1)+

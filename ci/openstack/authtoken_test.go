@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"os/exec"
 	"os/user"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/ci/harness"
 	api "apus/impl/client/keystone"
 	"apus/impl/client/memcache"
 	"apus/impl/middleware/authtoken"
@@ -23,25 +23,15 @@ import (
 	"apus/sim/keystone/keystonetest"
 )
 
-func unusedPort(t testing.TB) int {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 // startTokenCache starts a memcached server and returns its address.
 func startTokenCache(t *testing.T) string {
 	me, err := user.Current()
 	require.NoError(t, err)
-	port := fmt.Sprint(unusedPort(t))
-	cmd := exec.CommandContext(t.Context(), "memcached", "-l", "127.0.0.1", "-p", port, "-u", me.Username, "-t", "1")
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() })
-	require.Eventually(t, func() bool {
-		c, err := net.Dial("tcp", "127.0.0.1:"+port)
-		return err == nil && c.Close() == nil
-	}, 10*time.Second, 10*time.Millisecond)
+	port := fmt.Sprint(harness.Port(t))
+	memcached, err := harness.Start(exec.Command("memcached", "-l", "127.0.0.1", "-p", port, "-u", me.Username, "-t", "1"))
+	require.NoError(t, err)
+	memcached.KillAfter(t)
+	require.NoError(t, memcached.AwaitListener(t.Context(), 10*time.Second, "127.0.0.1:"+port))
 	return "127.0.0.1:" + port
 }
 

@@ -61,6 +61,8 @@ func StartKeystone() (*Keystone, error) {
 	return k, nil
 }
 
+// start does not use package harness, which would kill Keystone when this process ends. Keystone must
+// outlive it for a moment to remove its files.
 func (k *Keystone) start(dir string) error {
 	log, err := os.Create(k.Log)
 	if err != nil {

@@ -1,9 +1,7 @@
 package openstack
 
 import (
-	"bufio"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,8 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
+	"apus/ci/harness"
 	"apus/sim/keystone"
 )
 
@@ -40,8 +38,8 @@ type Swift struct {
 	// URL is that of the proxy, without a path.
 	URL string
 
-	dir string
-	cmd *exec.Cmd
+	dir     string
+	process *harness.Process
 }
 
 // StartSwift starts a cluster with the apus executable at path. It does not change the catalog.
@@ -79,24 +77,16 @@ func (a *Admin) Swift(t testing.TB, o SwiftOptions) *Swift {
 }
 
 func (s *Swift) start(path string, flags []string) error {
-	var stderr strings.Builder
 	cmd := exec.Command(path, append([]string{"aio", filepath.Join(s.dir, "aio"), "--port", "0", "--json"}, flags...)...)
-	cmd.Stderr = &stderr
-	stdout, err := cmd.StdoutPipe()
+	aio, err := harness.StartAIO(cmd, startTimeout)
+	if errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("%w; make build builds it", err)
+	}
 	if err != nil {
 		return err
 	}
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("%w; make build builds it", err)
-	}
-	s.cmd = cmd
-	defer time.AfterFunc(startTimeout, func() { _ = cmd.Process.Kill() }).Stop()
-	var ready struct{ Auth string }
-	if line, err := bufio.NewReader(stdout).ReadBytes('\n'); err != nil || json.Unmarshal(line, &ready) != nil {
-		s.stopProcess()
-		return fmt.Errorf("apus aio did not start: %s%s", line, stderr.String())
-	}
-	s.URL = strings.TrimSuffix(ready.Auth, "/auth/v1.0")
+	s.process = aio.Process
+	s.URL = strings.TrimSuffix(aio.Auth, "/auth/v1.0")
 	return nil
 }
 
@@ -140,10 +130,10 @@ func (s *Swift) restoreLimits() error {
 }
 
 func (s *Swift) stopProcess() {
-	if s.cmd != nil {
-		_ = s.cmd.Process.Signal(syscall.SIGTERM)
-		_ = s.cmd.Wait()
-		s.cmd = nil
+	if s.process != nil {
+		_ = s.process.Signal(syscall.SIGTERM)
+		_ = s.process.Wait()
+		s.process = nil
 	}
 }
 

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bufio"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"apus/ci/harness"
 )
 
 // TestInstalled installs the package from the directory PACKAGES on a fresh Debian, over
@@ -194,13 +194,8 @@ func header(response, name string) string {
 
 func testAIO(t *testing.T, m *machine) {
 	cmd := exec.Command("nsenter", m.enter("/usr/bin/apus", "aio", "/tmp/aio", "--port", "0", "--json")...)
-	out, err := cmd.StdoutPipe()
+	aio, err := harness.StartAIO(cmd, machineTimeout)
 	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
-	line, err := bufio.NewReader(out).ReadString('\n')
-	require.NoError(t, err)
-	var at struct{ Auth, User, Key string }
-	require.NoError(t, json.Unmarshal([]byte(line), &at))
-	checkRoundTrip(t, m, at.Auth, at.User, at.Key)
+	defer aio.Process.Kill()
+	checkRoundTrip(t, m, aio.Auth, aio.User, aio.Key)
 }

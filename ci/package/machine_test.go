@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"apus/ci/harness"
 )
 
 // machine is a Debian system in a directory, running systemd in its own PID and mount
@@ -83,15 +86,16 @@ func overlay(t *testing.T, lower, upper string) (root string) {
 // holds it.
 func network(t *testing.T) (pid string) {
 	t.Helper()
-	holder := exec.Command("unshare", "--net", "sh", "-c", "ip link set lo up && echo up && exec sleep infinity")
-	holder.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	out, err := holder.StdoutPipe()
+	holder, err := harness.Start(exec.Command("unshare", "--net", "sh", "-c", "ip link set lo up && echo up && exec sleep infinity"))
 	require.NoError(t, err)
-	require.NoError(t, holder.Start())
-	t.Cleanup(func() { _ = holder.Process.Kill(); _ = holder.Wait() })
-	_, err = out.Read(make([]byte, 3))
-	require.NoError(t, err)
-	return strconv.Itoa(holder.Process.Pid)
+	t.Cleanup(holder.Kill)
+	require.NoError(t, holder.Await(t.Context(), machineTimeout, func() error {
+		if !strings.HasSuffix(holder.Output(), "up\n") {
+			return errors.New("loopback is down")
+		}
+		return nil
+	}))
+	return strconv.Itoa(holder.PID())
 }
 
 // boot boots the system in root, in the network namespace of the process net. The script boot

@@ -1,9 +1,7 @@
 package console
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -30,6 +29,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"apus/ci/harness"
 	"apus/impl/s3/iamapi"
 	"apus/impl/swift"
 )
@@ -38,32 +38,27 @@ const screenshots = "../../../out/console"
 
 // cluster is a process of apus aio.
 type cluster struct {
-	t                 *testing.T
-	Endpoint, Console string
-	stop              func()
-	pid               int
+	*harness.AIO
+	t    *testing.T
+	stop func()
 }
 
 func start(t *testing.T, args ...string) *cluster {
 	require.FileExists(t, os.Getenv("APUS"), "make console-test sets APUS")
 	cmd := exec.Command(os.Getenv("APUS"), append([]string{"aio", "--port", "0", "--json"}, args...)...)
-	out, err := cmd.StdoutPipe()
+	aio, err := harness.StartAIO(cmd, harness.StartTimeout)
 	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	c := &cluster{t: t, pid: cmd.Process.Pid, stop: sync.OnceFunc(func() {
-		assert.NoError(t, cmd.Process.Signal(os.Interrupt))
-		assert.NoError(t, cmd.Wait())
+	c := &cluster{AIO: aio, t: t, stop: sync.OnceFunc(func() {
+		assert.NoError(t, aio.Process.Signal(syscall.SIGINT))
+		assert.NoError(t, aio.Process.Wait())
 	})}
 	t.Cleanup(c.stop)
-	line, err := bufio.NewReader(out).ReadBytes('\n')
-	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(line, c))
 	return c
 }
 
 // peakMemory returns the most resident bytes that the process has had.
 func (c *cluster) peakMemory() (n int64) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.PID))
 	require.NoError(c.t, err)
 	_, rest, _ := strings.Cut(string(text), "VmHWM:")
 	_, err = fmt.Sscan(rest, &n)
