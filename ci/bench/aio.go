@@ -5,15 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
 	"apus/ci/bench/load"
+	"apus/ci/harness"
 )
 
 const replicas = 3
@@ -66,29 +64,18 @@ func aio(r *load.Run) func(context.Context) error {
 // start runs "apus aio" with the given additional flags, and returns its endpoint and its user's S3 key.
 // With --auth it returns the endpoint of that cluster instead.
 func (b *aioRun) start(name, binary string, flags ...string) (e *load.Endpoint, keys load.Credentials, err error) {
-	printed := struct{ Auth, User, Key string }{b.auth, b.user, b.key}
+	cluster := &harness.AIO{Auth: b.auth, User: b.user, Key: b.key}
 	var cpu func() time.Duration
-	if dir := filepath.Join(b.Dir, name); b.auth == "" {
-		cmd := exec.Command(binary, append([]string{"aio", dir, "--port", "0", "--json"}, flags...)...)
-		out, err := cmd.StdoutPipe()
-		if err != nil {
+	if b.auth == "" {
+		if cluster, err = b.StartAIO(binary, filepath.Join(b.Dir, name), flags...); err != nil {
 			return nil, keys, err
 		}
-		p, err := b.Start(cmd, dir+".log")
-		if err != nil {
-			return nil, keys, err
-		}
-		defer time.AfterFunc(time.Minute, func() { p.Signal(syscall.SIGKILL) }).Stop()
-		if err := json.NewDecoder(out).Decode(&printed); err != nil {
-			return nil, keys, fmt.Errorf("%s aio did not report its address: %w", binary, err)
-		}
-		go func() { _, _ = io.Copy(io.Discard, out) }() // ends with the process
-		cpu = p.CPU
+		cpu = func() time.Duration { return load.ProcessCPU(cluster.Process) }
 	}
-	if e, err = load.Login(printed.Auth, printed.User, printed.Key); err == nil {
+	if e, err = load.Login(cluster.Auth, cluster.User, cluster.Key); err == nil {
 		e.Name, e.CPU = name, cpu
 	}
-	return e, load.Credentials{AccessKey: printed.User, SecretKey: printed.Key, Region: "us-east-1"}, err
+	return e, load.Credentials{AccessKey: cluster.User, SecretKey: cluster.Key, Region: "us-east-1"}, err
 }
 
 func (b *aioRun) measureRates(ctx context.Context) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/ci/harness"
 	"apus/cmd/filterhost"
 	"apus/sim/keystone"
 )
@@ -55,8 +56,8 @@ func checkAudit(t *testing.T, s *services, apus string) {
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(swiftDir, name), []byte(text), 0o755))
 	}
-	serve(t, innerAddr, apus, "node", "-v")
-	host := serve(t, proxyAddr, filepath.Join(swiftDir, filterhost.Name), filepath.Join(swiftDir, "filter-host.conf"), "-v")
+	harness.Serve(t, innerAddr, apus, "node", "-v")
+	host := harness.Serve(t, proxyAddr, filepath.Join(swiftDir, filterhost.Name), filepath.Join(swiftDir, "filter-host.conf"), "-v")
 	u := s.keystone.AddUser(keystone.User{Name: "audited", Roles: []string{"swiftoperator"}})
 	d.checkClients(t, s, u)
 	log, err := os.ReadFile(host.Log)

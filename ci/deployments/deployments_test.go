@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/ci/harness"
 	"apus/ci/openstack"
 	"apus/sim/keystone"
 )
@@ -66,7 +67,7 @@ func TestDeployments(t *testing.T) {
 		t.Run(d.name, func(t *testing.T) {
 			d.install(t, s, apus)
 			checkPreflight(t, apus)
-			node := serve(t, d.proxy, apus, "node", "-v")
+			node := harness.Serve(t, d.proxy, apus, "node", "-v")
 			d.checkClients(t, s, s.keystone.AddUser(keystone.User{Name: "user-" + rand.Text(), Roles: []string{"member", "swiftoperator"}}))
 			require.Empty(t, node.Errors())
 		})

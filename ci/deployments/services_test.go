@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"apus/ci/interop/peer"
+	"apus/ci/harness"
 	"apus/ci/openstack"
 	api "apus/impl/client/keystone"
 	"apus/sim/keystone"
@@ -40,15 +40,15 @@ type services struct {
 func startServices(t *testing.T) *services {
 	s := &services{keystone: openstack.OwnKeystone(t), keyID: map[string]string{}}
 	s.keystoneURL = strings.TrimSuffix(s.keystone.URL(), "/v3")
-	serve(t, "127.0.0.1:11211", "memcached", "-u", "root", "-l", "localhost")
+	harness.Serve(t, "127.0.0.1:11211", "memcached", "-u", "root", "-l", "localhost")
 	dir := t.TempDir()
-	serve(t, "127.0.0.1:5672", "env", "HOME="+dir, "RABBITMQ_NODENAME=rabbit@localhost", "RABBITMQ_MNESIA_BASE="+dir, "RABBITMQ_LOG_BASE="+dir,
+	harness.Serve(t, "127.0.0.1:5672", "env", "HOME="+dir, "RABBITMQ_NODENAME=rabbit@localhost", "RABBITMQ_MNESIA_BASE="+dir, "RABBITMQ_LOG_BASE="+dir,
 		"RABBITMQ_ENABLED_PLUGINS_FILE="+dir+"/plugins", "/usr/lib/rabbitmq/bin/rabbitmq-server")
 
 	barbican := s.keystone.AddUser(keystone.User{Name: "barbican", Project: "service", Roles: []string{"admin"}})
 	script, err := filepath.Abs("../openstack/services/serve_barbican.py")
 	require.NoError(t, err)
-	serve(t, strings.TrimPrefix(barbicanURL, "http://"), openstack.Python, script, t.TempDir(), "9311", s.keystone.URL(), barbican.Name, barbican.Password, barbican.Project)
+	harness.Serve(t, strings.TrimPrefix(barbicanURL, "http://"), openstack.Python, script, t.TempDir(), "9311", s.keystone.URL(), barbican.Name, barbican.Password, barbican.Project)
 	s.keystone.AddEndpoint("key-manager", keystone.Region, barbicanURL)
 	s.keystone.AddEndpoint("object-store", keystone.Region, "http://"+proxyAddr+"/v1/AUTH_%(project_id)s")
 
@@ -74,19 +74,6 @@ func rootSecret() string {
 	secret := make([]byte, 32)
 	rand.Read(secret)
 	return base64.StdEncoding.EncodeToString(secret)
-}
-
-// serve runs a server until the test ends.
-func serve(t *testing.T, addr string, args ...string) *peer.Daemon {
-	t.Helper()
-	d, err := peer.Listening(t.Context(), filepath.Join(t.TempDir(), "log"), addr, args...)
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		if d.Kill(); t.Failed() {
-			t.Logf("%s:\n%s\n%s", d.Name, d.Errors(), d.Tail())
-		}
-	})
-	return d
 }
 
 // command runs a program with additional environment variables, and returns its standard output.

@@ -1,11 +1,9 @@
 package events
 
 import (
-	"context"
 	"log/slog"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
@@ -14,23 +12,18 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
 
-	"apus/ci/interop/peer"
+	"apus/ci/harness"
 	"apus/impl/host/real"
 	"apus/impl/s3/iamapi"
 )
 
-var (
-	ports    = peer.NewPorts()
-	realHost = real.New("test", slog.New(slog.DiscardHandler))
-)
+var realHost = real.New("test", slog.New(slog.DiscardHandler))
 
 func freePort(t *testing.T) string {
 	if os.Getenv("APUS") == "" {
 		t.Skip("APUS is not set: make events-test builds it and installs RabbitMQ")
 	}
-	port, err := ports.Take()
-	require.NoError(t, err)
-	return strconv.Itoa(port)
+	return strconv.Itoa(harness.Port(t))
 }
 
 // process is a server that can be killed and started again.
@@ -38,7 +31,7 @@ type process struct {
 	t      *testing.T
 	addr   string
 	args   []string
-	daemon *peer.Daemon
+	daemon *harness.Process
 }
 
 func startProcess(t *testing.T, port string, args ...string) *process {
@@ -47,12 +40,7 @@ func startProcess(t *testing.T, port string, args ...string) *process {
 	return p
 }
 
-func (p *process) start() {
-	d, err := peer.Listening(context.Background(), filepath.Join(p.t.TempDir(), "log"), p.addr, p.args...)
-	require.NoError(p.t, err)
-	p.daemon = d
-	p.t.Cleanup(d.Kill)
-}
+func (p *process) start() { p.daemon = harness.Serve(p.t, p.addr, p.args...) }
 
 // cluster is apus aio with its defaults: a proxy and four storage nodes with three replicas.
 type cluster struct {

@@ -220,7 +220,7 @@ const scenario = `{"part_power": 8, "replicas": 3, "overload": 0.1, "random_seed
 // commandCluster starts an apus cluster with a few objects.
 func commandCluster(t *testing.T, b *peer.Binaries, dir string) *peer.Cluster {
 	t.Helper()
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
+	c, err := peer.Up(t.Context(), b, peer.Plan{
 		Dir: dir, Storage: []peer.Implementation{peer.Apus, peer.Apus}, Proxies: []peer.Implementation{peer.Apus}, Replicas: 2, OneProcess: true,
 		Tune: func(l *layout.Cluster) {
 			l.Updater = []string{"interval = 100000000"} // a pass between two commands would change their output

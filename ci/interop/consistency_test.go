@@ -19,7 +19,7 @@ import (
 
 // startCluster starts a cluster and stops it when the test ends.
 func startCluster(t *testing.T, b *peer.Binaries, p peer.Plan) *peer.Cluster {
-	c, err := peer.Up(t.Context(), b, ports(), p)
+	c, err := peer.Up(t.Context(), b, p)
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if c.Down(); t.Failed() {

@@ -34,7 +34,7 @@ func TestContainerSync(t *testing.T) {
 	}
 	write(realms, "[DEFAULT]\nmtime_check_interval = 1\n") // reloaded once the ports are known
 	proxies := implementations[:]
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{Dir: dir, Storage: []peer.Implementation{peer.Apus, peer.PythonSwift}, Proxies: proxies, Replicas: 2, Tune: peer.WaitForAllReplicas})
+	c, err := peer.Up(t.Context(), b, peer.Plan{Dir: dir, Storage: []peer.Implementation{peer.Apus, peer.PythonSwift}, Proxies: proxies, Replicas: 2, Tune: peer.WaitForAllReplicas})
 	if err != nil {
 		t.Fatal(err)
 	}

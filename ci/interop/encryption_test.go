@@ -55,7 +55,7 @@ func TestEncryption(t *testing.T) {
 
 // startEncrypting starts one node, and returns a client of each implementation's proxy.
 func startEncrypting(t *testing.T, b *peer.Binaries, dir string, storage peer.Implementation, keymaster []string) (clients []*ecClient) {
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
+	c, err := peer.Up(t.Context(), b, peer.Plan{
 		Dir: dir, Storage: []peer.Implementation{storage}, Proxies: implementations[:], Replicas: 1,
 		Tune: func(c *layout.Cluster) {
 			peer.WaitForAllReplicas(c)

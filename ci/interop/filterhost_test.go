@@ -21,6 +21,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/ci/harness"
 	"apus/ci/interop/peer"
 	"apus/cmd/filterhost"
 	"apus/impl/tools/layout"
@@ -45,14 +46,14 @@ backend_port = %d
 type hostedFilters struct {
 	addr, token string
 	cluster     *peer.Cluster
-	host        *peer.Daemon
+	host        *harness.Process
 }
 
 const hostedContainer = "/v1/AUTH_test/bucket"
 
 func startFilterHost(t *testing.T) *hostedFilters {
 	b, dir := requireInterop(t)
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
+	c, err := peer.Up(t.Context(), b, peer.Plan{
 		Dir: dir, Storage: []peer.Implementation{peer.Apus}, Proxies: []peer.Implementation{peer.Apus}, Replicas: 1,
 		OneProcess: true, SeparateProxy: true,
 		Tune: func(l *layout.Cluster) {
@@ -63,8 +64,7 @@ func startFilterHost(t *testing.T) *hostedFilters {
 	})
 	require.NoError(t, err)
 	t.Cleanup(c.Down)
-	port, err := ports().Take()
-	require.NoError(t, err)
+	port := harness.Port(t)
 	filters, err := os.ReadFile("filters.py")
 	require.NoError(t, err)
 	proxy := c.Layout.Proxies[0]
@@ -75,7 +75,7 @@ func startFilterHost(t *testing.T) *hostedFilters {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700))
 	}
 	f := &hostedFilters{addr: fmt.Sprint("127.0.0.1:", port), cluster: c}
-	f.host, err = peer.Listening(t.Context(), filepath.Join(dir, "log", "host.log"), f.addr,
+	f.host, err = harness.StartServer(t.Context(), filepath.Join(dir, "log", "host.log"), f.addr,
 		filepath.Join(dir, filterhost.Name), filepath.Join(dir, "filter-host.conf"), "-v")
 	require.NoError(t, err)
 	t.Cleanup(func() {

@@ -35,7 +35,7 @@ func TestErasureCodedClusters(t *testing.T) {
 	skipIfShort(t)
 	b, dir := requireInterop(t)
 	theirs := peer.PythonSwift
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
+	c, err := peer.Up(t.Context(), b, peer.Plan{
 		Dir: dir, Storage: []peer.Implementation{theirs, theirs, theirs, theirs}, Proxies: []peer.Implementation{peer.Apus, theirs}, Replicas: 3,
 		Tune: func(l *layout.Cluster) {
 			useErasureCoding(l)

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"apus/ci/harness"
 	"apus/ci/interop/peer"
 	"apus/impl/daemon"
 )
@@ -107,10 +108,7 @@ func (i *initFixture) setUp(dir string) {
 	i.write("swift.conf", "[swift-hash]\nswift_hash_path_suffix = x\n")
 	for _, name := range []string{"object-server/1", "object-server/2", "account-server"} {
 		kind, _, _ := strings.Cut(name, "-server")
-		port, err := ports().Take()
-		if err != nil {
-			i.t.Fatal(err)
-		}
+		port := harness.Port(i.t)
 		i.write(name+".conf", fmt.Sprintf("[DEFAULT]\nbind_ip = 127.0.0.1\nbind_port = %d\nswift_dir = %s\ndevices = %s/srv\nmount_check = false\n%s\n"+
 			"log_address = %s\nrecon_cache_path = %[3]s\n[pipeline:main]\npipeline = %[6]s-server\n[app:%[6]s-server]\nuse = egg:swift#%[6]s\n"+
 			"[%[6]s-auditor]\n[%[6]s-replicator]\n[%[6]s-reaper]\n", port, i.etc, dir, strings.Join(peer.Common(), "\n"), socket, kind))

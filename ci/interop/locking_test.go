@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"apus/ci/harness"
 	"apus/ci/interop/peer"
 )
 
@@ -70,12 +71,9 @@ func (n *node) putRow(addr, name string, i int) (int, error) {
 
 // startExtraContainerServer starts another container server of implementation m on the same
 // device, on its own port.
-func (n *node) startExtraContainerServer(m peer.Implementation) (*peer.Daemon, string) {
+func (n *node) startExtraContainerServer(m peer.Implementation) (*harness.Process, string) {
 	n.t.Helper()
-	port, err := ports().Take()
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	port := harness.Port(n.t)
 	text, err := os.ReadFile(n.conf("container"))
 	if err != nil {
 		n.t.Fatal(err)

@@ -25,9 +25,6 @@ var binaries = sync.OnceValues(func() (*peer.Binaries, error) {
 	return peer.Build("../..", dir)
 })
 
-// ports are shared by all tests of the process.
-var ports = sync.OnceValue(peer.NewPorts)
-
 var checkPythonSwift = sync.OnceValue(peer.CheckPythonSwift)
 
 // requireInterop skips the test unless these tests are enabled. It returns the apus commands
@@ -43,7 +40,7 @@ func requireInterop(t *testing.T) (*peer.Binaries, string) {
 	}
 	b, err := binaries()
 	if err != nil {
-		t.Fatalf("building the commands: %v", err)
+		t.Fatal(err)
 	}
 	dir, err := os.MkdirTemp(parent, strings.ReplaceAll(t.Name(), "/", "_")+"-")
 	if err != nil {

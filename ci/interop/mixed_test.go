@@ -63,7 +63,7 @@ func sampleCases() string {
 
 func testMixedCluster(t *testing.T, storage, proxies []peer.Implementation, match string) {
 	b, dir := requireInterop(t)
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{Dir: dir, Storage: storage, Proxies: proxies, Replicas: 3, Tune: peer.WaitForAllReplicas})
+	c, err := peer.Up(t.Context(), b, peer.Plan{Dir: dir, Storage: storage, Proxies: proxies, Replicas: 3, Tune: peer.WaitForAllReplicas})
 	if err != nil {
 		t.Fatal(err)
 	}

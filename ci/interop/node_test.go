@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"apus/ci/harness"
 	"apus/ci/interop/peer"
 	"apus/conformance/servers"
 	"apus/impl/tools/layout"
@@ -26,7 +27,7 @@ type node struct {
 	bin            *peer.Binaries
 	dir            string
 	lay            layout.Cluster // this node is Nodes[0]
-	running        map[string]*peer.Daemon
+	running        map[string]*harness.Process
 	hangupListener net.Listener // see hangupAddr
 }
 
@@ -44,7 +45,7 @@ func newNodes(t *testing.T, count int, policies ...string) (nodes []*node) {
 		lay.Policies = append(lay.Policies, layout.Policy{Name: name, Replicas: count})
 	}
 	for i := range count {
-		ln, err := peer.NewNode(ports(), dir, i+1)
+		ln, err := peer.NewNode(dir, i+1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +59,7 @@ func newNodes(t *testing.T, count int, policies ...string) (nodes []*node) {
 		if err := lay.WriteNode(peer.FS(), ln, rings); err != nil {
 			t.Fatal(err)
 		}
-		n := &node{t: t, bin: b, dir: dir, lay: lay, running: map[string]*peer.Daemon{}}
+		n := &node{t: t, bin: b, dir: dir, lay: lay, running: map[string]*harness.Process{}}
 		n.lay.Nodes = []layout.Node{ln}
 		for _, k := range layout.ServerKinds() { // the auditors require these sections
 			n.configure(k, "\n["+k+"-auditor]\n")

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"apus/ci/harness"
 	"apus/ci/interop/peer"
 	"apus/conformance/servers"
 )
@@ -48,10 +49,7 @@ func TestObjectReplicators(t *testing.T) {
 func replicateObjects(t *testing.T, sender peer.Implementation, method string, receiver peer.Implementation) map[string]any {
 	n := newNodes(t, 2)
 	from, to := n[0], n[1]
-	port, err := ports().Take()
-	if err != nil {
-		t.Fatal(err)
-	}
+	port := harness.Port(t)
 	d, err := peer.Rsyncd(t.Context(), filepath.Join(to.dir, "log", "rsyncd"), net.JoinHostPort(to.node().IP, strconv.Itoa(port)),
 		map[string]string{"object": to.node().DeviceDir})
 	if err != nil {

@@ -28,7 +28,7 @@ var (
 func TestRaces(t *testing.T) {
 	skipIfShort(t)
 	b, dir := requireInterop(t)
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
+	c, err := peer.Up(t.Context(), b, peer.Plan{
 		Dir: dir, Storage: []peer.Implementation{peer.Apus, peer.Apus, peer.Apus}, Proxies: []peer.Implementation{peer.Apus, peer.Apus}, Replicas: 3,
 		Tune: func(l *layout.Cluster) {
 			l.PartPower = 3

@@ -77,7 +77,7 @@ func TestReferenceModel(t *testing.T) {
 func startPythonEndpoint(t *testing.T, model reference.Config) *driver.Endpoint {
 	b, dir := requireInterop(t)
 	python := []peer.Implementation{peer.PythonSwift}
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
+	c, err := peer.Up(t.Context(), b, peer.Plan{
 		Dir: dir, Storage: python, Proxies: python, Replicas: 1,
 		Tune: func(l *layout.Cluster) {
 			l.Filters = map[string][]string{"s3api": {fmt.Sprint("min_segment_size = ", model.MinPartSize)}, "slo": {"allow_async_delete = true"}}

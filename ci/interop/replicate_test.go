@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"apus/ci/harness"
 	"apus/ci/interop/peer"
 	"apus/conformance/servers"
 )
@@ -74,10 +75,7 @@ func TestReplicators(t *testing.T) {
 // files to it.
 func (n *node) rsyncTo(to *node) {
 	n.t.Helper()
-	port, err := ports().Take()
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	port := harness.Port(n.t)
 	ip := to.node().IP
 	dir := to.node().DeviceDir
 	d, err := peer.Rsyncd(n.t.Context(), filepath.Join(n.dir, "log", "rsyncd"), net.JoinHostPort(ip, strconv.Itoa(port)),

@@ -86,7 +86,7 @@ func (a s3Response) element(name string) string {
 func TestS3(t *testing.T) {
 	b, dir := requireInterop(t)
 	proxies := implementations[:]
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
+	c, err := peer.Up(t.Context(), b, peer.Plan{
 		Dir: dir, Storage: []peer.Implementation{peer.Apus, peer.PythonSwift}, Proxies: proxies, Replicas: 2,
 		Tune: func(l *layout.Cluster) {
 			l.Filters = map[string][]string{"s3api": {"s3_acl = true", "min_segment_size = 1"}}

@@ -88,7 +88,7 @@ func TestShardedBySwift(t *testing.T) {
 
 func newShardedCluster(t *testing.T, storage []peer.Implementation, sharder ...string) *shardedCluster {
 	b, dir := requireInterop(t)
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{Dir: dir, Storage: storage, Proxies: implementations[:], Replicas: len(storage), Tune: peer.WaitForAllReplicas})
+	c, err := peer.Up(t.Context(), b, peer.Plan{Dir: dir, Storage: storage, Proxies: implementations[:], Replicas: len(storage), Tune: peer.WaitForAllReplicas})
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if c.Down(); t.Failed() {
@@ -102,7 +102,7 @@ func newShardedCluster(t *testing.T, storage []peer.Implementation, sharder ...s
 		x.sessions[m], err = tenants.Login(c.Auth[i], "test:tester", "testing")
 		require.NoError(t, err)
 	}
-	require.NoError(t, c.ConfigureSharding(t.Context(), ports(), append(sharder, "cleave_batch_size = 3")...))
+	require.NoError(t, c.ConfigureSharding(t.Context(), append(sharder, "cleave_batch_size = 3")...))
 	return x
 }
 

@@ -43,7 +43,7 @@ func TestStatsdNames(t *testing.T) {
 func statsdNames(t *testing.T, m peer.Implementation) []string {
 	b, dir := requireInterop(t)
 	received, port := listenStatsd(t)
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
+	c, err := peer.Up(t.Context(), b, peer.Plan{
 		Dir: dir, Storage: []peer.Implementation{m, m}, Proxies: []peer.Implementation{m}, Replicas: 2, Tune: peer.WaitForAllReplicas,
 		// Disable sampling, so that every metric arrives.
 		Default: append(peer.Common(), "log_statsd_host = 127.0.0.1", fmt.Sprint("log_statsd_port = ", port), "log_statsd_sample_rate_factor = 1000"),

@@ -89,7 +89,7 @@ type takeoverCluster struct {
 
 func takeover(t *testing.T, w takeoverPlan) {
 	b, dir := requireInterop(t)
-	c, err := peer.Up(t.Context(), b, ports(), peer.Plan{
+	c, err := peer.Up(t.Context(), b, peer.Plan{
 		Dir: dir, Storage: []peer.Implementation{peer.PythonSwift, peer.PythonSwift, peer.PythonSwift}, Proxies: implementations[:], Replicas: 3,
 		PythonDaemons: w.daemons, Tune: func(l *layout.Cluster) { configureRepair(l, w.interval) },
 	})

@@ -102,13 +102,13 @@ func (t *table) measureIdle(ctx context.Context) {
 	})
 	t.wait(ctx)
 	before := map[*server]time.Duration{}
-	t.each(func(s *server) error { before[s] = s.CPU(); return nil })
+	t.each(func(s *server) error { before[s] = load.ProcessCPU(s.Process); return nil })
 	t.wait(ctx)
 	t.add(fmt.Sprintf("with %d objects of 1 KB: idle CPU, %% of a core", t.objects), func(s *server) (float64, error) {
-		return 100 * float64(s.CPU()-before[s]) / float64(t.idle), nil
+		return 100 * float64(load.ProcessCPU(s.Process)-before[s]) / float64(t.idle), nil
 	})
 	t.add("idle resident memory, MiB", func(s *server) (float64, error) {
-		bytes, err := load.ResidentMemory(s.PID)
+		bytes, err := load.ResidentMemory(s.PID())
 		return float64(bytes) / (1 << 20), err
 	})
 	perObject := func(s *server) (float64, error) {

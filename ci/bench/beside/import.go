@@ -92,7 +92,7 @@ func (b *imports) copy(ctx context.Context, tool, bucket string) (took time.Dura
 	if err := to.start(ctx, b.Run); err != nil {
 		return 0, 0, err
 	}
-	defer to.Signal(syscall.SIGSTOP) // its daemons would slow the later rounds
+	defer to.SignalTree(syscall.SIGSTOP) // its daemons would slow the later rounds
 	from, keys, n := "http://"+b.source.endpoint.Host, to.endpoint.S3, fmt.Sprint(b.concurrency)
 	cmd := exec.CommandContext(ctx, b.Binary, "import", from, bucket, "--endpoint", "http://"+to.endpoint.Host, "--concurrency", n)
 	if tool == "rclone" {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"apus/ci/bench/load"
+	"apus/ci/harness"
 )
 
 // server is a process that serves S3 from directories on one disk.
@@ -20,7 +21,7 @@ type server struct {
 	command []string
 	drives  int
 	dir     string
-	*load.Process
+	*harness.Process
 	endpoint *load.Endpoint
 }
 
@@ -31,7 +32,7 @@ func (s *server) String() string {
 // start returns once the server has created a bucket.
 func (s *server) start(ctx context.Context, r *load.Run) error {
 	s.dir = filepath.Join(r.Dir, fmt.Sprint(s.name, s.drives))
-	port, err := r.Ports.Take()
+	port, err := harness.ReservePort()
 	if err = errors.Join(err, os.Mkdir(s.dir, 0o755)); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"apus/ci/bench/load"
+	"apus/ci/harness"
 	"apus/ci/interop/peer"
 	"apus/impl/tools/layout"
 )
@@ -104,13 +105,13 @@ func (b *bench) startApus(ctx context.Context) error {
 }
 
 // startProxy starts a copy of c's proxy in its own process, and directs e to it.
-func (b *bench) startProxy(ctx context.Context, c load.Cluster, e *load.Endpoint) (*peer.Daemon, error) {
+func (b *bench) startProxy(ctx context.Context, c load.Cluster, e *load.Endpoint) (*harness.Process, error) {
 	first := c.Layout.Proxies[0]
 	text, err := os.ReadFile(filepath.Join(first.ConfDir, "proxy-server.conf"))
 	if err != nil {
 		return nil, err
 	}
-	port, err := b.Ports.Take()
+	port, err := harness.ReservePort()
 	if err != nil {
 		return nil, err
 	}
@@ -155,8 +156,8 @@ func (b *bench) startNginx(ctx context.Context) error {
 
 // runNginx starts an nginx with a worker per CPU and additional directives in its http and
 // server blocks.
-func (b *bench) runNginx(ctx context.Context, name, inHTTP, inServer string) (d *peer.Daemon, host string, err error) {
-	port, err := b.Ports.Take()
+func (b *bench) runNginx(ctx context.Context, name, inHTTP, inServer string) (d *harness.Process, host string, err error) {
+	port, err := harness.ReservePort()
 	if err != nil {
 		return nil, "", err
 	}
@@ -174,7 +175,7 @@ http { access_log off; keepalive_requests 1000000000; %s server { listen %s reus
 	if err := os.WriteFile(path, []byte(conf), 0o644); err != nil {
 		return nil, "", err
 	}
-	if d, err = peer.Listening(ctx, path+".log", host, "/usr/sbin/nginx", "-p", b.Dir, "-e", "stderr", "-c", path); err != nil {
+	if d, err = harness.StartServer(ctx, path+".log", host, "/usr/sbin/nginx", "-p", b.Dir, "-e", "stderr", "-c", path); err != nil {
 		return nil, "", err
 	}
 	b.Defer(d.Kill)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"apus/ci/harness"
 	"apus/ci/interop/peer"
 	"apus/impl/tools/layout"
 )
@@ -65,7 +66,7 @@ func (r *Run) Up(ctx context.Context, plan peer.Plan) (c Cluster, err error) {
 	if c.Programs, err = r.Programs(); err != nil {
 		return c, err
 	}
-	if c.Cluster, err = peer.Up(ctx, c.Programs, r.Ports, plan); err != nil {
+	if c.Cluster, err = peer.Up(ctx, c.Programs, plan); err != nil {
 		return c, err
 	}
 	c.Down = sync.OnceFunc(c.Cluster.Down)
@@ -87,7 +88,7 @@ const HashSuffix = "bench"
 func (r *Run) WriteNodes(name string, nodes, partPower int, options []string) (*layout.Cluster, error) {
 	l := &layout.Cluster{Replicas: nodes, PartPower: partPower, RingSeed: 1, HashSuffix: HashSuffix, Default: options}
 	for i := range nodes {
-		n, err := peer.NewNode(r.Ports, filepath.Join(r.Dir, name), i+1)
+		n, err := peer.NewNode(filepath.Join(r.Dir, name), i+1)
 		if err != nil {
 			return nil, err
 		}
@@ -100,12 +101,10 @@ func (r *Run) WriteNodes(name string, nodes, partPower int, options []string) (*
 	return l, err
 }
 
-// Server is one storage server.
+// Server is one storage server. It is stopped when the benchmark ends, unless Stop was called before.
 type Server struct {
-	*peer.Daemon
+	*harness.Process
 	Addr string
-	// Stop stops the server before the benchmark ends. Further calls do nothing, since its PID may have been reused.
-	Stop func()
 }
 
 // Serve starts the "object", "container" or "account" server of a node.
@@ -120,10 +119,9 @@ func (r *Run) Serve(ctx context.Context, m peer.Implementation, n layout.Node, k
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{d, addr, sync.OnceFunc(d.Stop)}
 	r.logs[d.Log] = d.Errors
-	r.Defer(s.Stop)
-	return s, nil
+	r.Defer(d.Stop)
+	return &Server{d, addr}, nil
 }
 
 // MinIOEnvironment returns the environment for a server that takes MinIO's command line, and the key that it sets.

@@ -2,81 +2,48 @@ package load
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
+	"apus/ci/harness"
 	"apus/impl/host"
 )
 
-// Process is a program that a benchmark has started, with its descendants.
-type Process struct{ PID int }
-
-// Start starts cmd in its own process group, so that an interrupt from the terminal reaches only the benchmark.
-// Output that cmd does not redirect is appended to log. The process is killed when the run ends.
-func (r *Run) Start(cmd *exec.Cmd, log string) (*Process, error) {
-	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+// Start starts cmd and appends its output to log. The process and its descendants are killed when the run ends.
+func (r *Run) Start(cmd *exec.Cmd, log string) (*harness.Process, error) {
+	p, err := harness.StartLogged(cmd, log)
 	if err != nil {
 		return nil, err
 	}
-	defer out.Close()
-	if cmd.Stderr = out; cmd.Stdout == nil {
-		cmd.Stdout = out
-	}
-	if cmd.SysProcAttr == nil {
-		cmd.SysProcAttr = &syscall.SysProcAttr{}
-	}
-	cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Pdeathsig = true, syscall.SIGKILL
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	p := &Process{PID: cmd.Process.Pid}
-	r.logs[log] = func() string { return lastProblems(log) }
-	r.Defer(func() {
-		p.Signal(syscall.SIGSTOP) // so that it starts no further child
-		p.Signal(syscall.SIGKILL) // its data is of no further use
-		_ = cmd.Wait()
-	})
+	r.adopt(log, p)
 	return p, nil
 }
 
-// PIDs returns the IDs of the process and its descendants.
-func (p *Process) PIDs() []int {
-	all := []int{p.PID}
-	for i := 0; i < len(all); i++ {
-		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", all[i])) // the pattern is valid
-		for _, file := range files {
-			text, _ := os.ReadFile(file) // the thread may have ended
-			for field := range strings.FieldsSeq(string(text)) {
-				if pid, err := strconv.Atoi(field); err == nil {
-					all = append(all, pid)
-				}
-			}
-		}
+// StartAIO runs "apus aio" on dir with additional flags, and waits until it serves. It is killed when the run ends.
+func (r *Run) StartAIO(binary, dir string, flags ...string) (*harness.AIO, error) {
+	cmd := exec.Command(binary, append([]string{"aio", dir, "--port", "0", "--json"}, flags...)...)
+	aio, err := harness.StartAIO(cmd, time.Minute)
+	if err != nil {
+		return nil, err
 	}
-	return all
+	r.adopt(dir, aio.Process)
+	return aio, nil
 }
 
-// CPU returns the CPU time that the process and its running descendants have used.
-func (p *Process) CPU() time.Duration { return CPUTime(p.PIDs()...) }
-
-// Signal sends a signal to the process and its descendants, which may have their own process groups.
-func (p *Process) Signal(sig syscall.Signal) {
-	for _, pid := range p.PIDs() {
-		_ = syscall.Kill(pid, sig) // a descendant may have exited
-	}
+// adopt kills p when the run ends. If the run fails, it shows the problems in the output under the given name.
+func (r *Run) adopt(name string, p *harness.Process) {
+	r.logs[name] = func() string { return lastProblems(p.Output()) }
+	r.Defer(p.Kill) // its data is of no further use
 }
+
+// ProcessCPU returns the CPU time that a process and its running descendants have used.
+func ProcessCPU(p *harness.Process) time.Duration { return CPUTime(p.PIDs()...) }
 
 // lastProblems returns the last lines of a log that are not at the level INFO.
 func lastProblems(log string) string {
-	text, _ := os.ReadFile(log) // the failure that it is to explain matters more
-	lines := slices.DeleteFunc(slices.Collect(strings.Lines(string(text))), func(line string) bool { return strings.Contains(line, " INFO ") })
+	lines := slices.DeleteFunc(slices.Collect(strings.Lines(log)), func(line string) bool { return strings.Contains(line, " INFO ") })
 	return strings.Join(lines[max(0, len(lines)-20):], "")
 }
 

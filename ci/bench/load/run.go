@@ -33,8 +33,6 @@ type Run struct {
 	// Dir is the absolute path of a new directory, which is removed after the run unless Keep is set.
 	Dir  string
 	Keep bool
-	// Ports allocates the ports of servers on loopback.
-	Ports *peer.Ports
 
 	name         string
 	requirements []func() error
@@ -59,7 +57,7 @@ func Main(name string, b Benchmark, args []string) bool {
 
 // Execute parses the flags, checks the requirements, runs the benchmark and cleans up. A missed target is an error.
 func Execute(ctx context.Context, name string, b Benchmark, args []string) (err error) {
-	r := &Run{name: name, Ports: peer.NewPorts(), logs: map[string]func() string{}}
+	r := &Run{name: name, logs: map[string]func() string{}}
 	r.Flags = pflag.NewFlagSet("go run ./ci/bench "+name, pflag.ContinueOnError)
 	parent := r.Flags.String("dir", "out", "directory on the disk to measure; a temporary subdirectory is created and removed")
 	measure := b(r)

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"apus/ci/interop/peer"
+	"apus/ci/harness"
 	"apus/impl/host"
 )
 
@@ -25,7 +25,7 @@ const (
 
 // SlowReaders stores an object of 1 GiB and lets many clients of the Swift API read it slowly
 // for 20 seconds. It returns the peak resident memory of the proxy during that time.
-func (e *Endpoint) SlowReaders(ctx context.Context, readers int, proxy *peer.Daemon) (peak int64, err error) {
+func (e *Endpoint) SlowReaders(ctx context.Context, readers int, proxy *harness.Process) (peak int64, err error) {
 	c := e.client()
 	defer c.close()
 	if _, err := e.put(c, hugeName, slices.Repeat([][]byte{RandomBytes(1 << 20)}, 1<<10)); err != nil {

@@ -83,7 +83,7 @@ func (c *contender) cpu() (sum time.Duration) {
 func (c *contender) signal(sig syscall.Signal) {
 	for _, m := range c.machines {
 		for _, p := range m.processes {
-			p.Signal(sig)
+			p.SignalTree(sig)
 		}
 	}
 }

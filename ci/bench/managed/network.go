@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"apus/ci/bench/load"
+	"apus/ci/harness"
 )
 
 const (
@@ -25,7 +26,7 @@ const (
 type machine struct {
 	name, dir, ip string
 	enter         []string // the prefix of a command line that enters the namespace
-	processes     []*load.Process
+	processes     []*harness.Process
 }
 
 func (m *machine) path(name string) string { return filepath.Join(m.dir, name) }
@@ -105,7 +106,7 @@ func (m *machine) isolate(r *load.Run, host int) error {
 	if err != nil {
 		return err
 	}
-	link, pid := fmt.Sprint("veth", host), fmt.Sprint(holder.PID)
+	link, pid := fmt.Sprint("veth", host), fmt.Sprint(holder.PID())
 	if err := ip(&machine{}, "link add "+link+" type veth peer name eth0 netns "+pid, "link set "+link+" master hub up"); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"apus/ci/bench/load"
+	"apus/ci/harness"
 )
 
 // node is the only machine of a managed cluster.
@@ -23,7 +24,7 @@ type node struct {
 	disk     *disk
 	cgroup   *cgroup
 	etc, log string
-	process  *load.Process // the servers
+	process  *harness.Process // the servers
 }
 
 // newNode creates the cluster, stores one object through it, and stops it.
@@ -59,7 +60,7 @@ func newNode(ctx context.Context, r *load.Run, d *disk, c *cgroup) (*node, error
 	if err != nil {
 		return nil, err
 	}
-	agent.Signal(syscall.SIGTERM)
+	agent.SignalTree(syscall.SIGTERM)
 	if err := n.stop(ctx); err != nil {
 		return nil, err
 	}
@@ -115,7 +116,7 @@ func (n *node) start(ctx context.Context) error {
 }
 
 func (n *node) stop(ctx context.Context) error {
-	n.process.Signal(syscall.SIGTERM)
+	n.process.SignalTree(syscall.SIGTERM)
 	return n.cgroup.awaitEmpty(ctx)
 }
 

@@ -184,13 +184,13 @@ func (b *bench) measureAll(ctx context.Context, count int) error {
 }
 
 func (b *bench) requests(ctx context.Context, next func() load.Request) (work, error) {
-	before, row := b.node.process.CPU(), load.Row{Clients: clients, MaxOps: b.sample}
+	before, row := load.ProcessCPU(b.node.process), load.Row{Clients: clients, MaxOps: b.sample}
 	s, err := b.node.MeasureRequests(ctx, row, roundTimeout, func(int) load.Request { return next() })
 	if err != nil {
 		return work{}, err
 	}
 	peak, err := load.PeakMemory(b.node.process.PIDs()...)
-	return work{s.Ops + clients, b.node.process.CPU() - before, peak}, err // Ops lacks each client's first request
+	return work{s.Ops + clients, load.ProcessCPU(b.node.process) - before, peak}, err // Ops lacks each client's first request
 }
 
 func (b *bench) put(ctx context.Context) (work, error) {

@@ -35,7 +35,7 @@ func (b *bench) start(ctx context.Context, name string, m peer.Implementation, d
 		return nil, err
 	}
 	c := &cluster{Cluster: up}
-	if err := c.ConfigureSharding(ctx, b.Ports, append(sharder, "log_level = INFO")...); err != nil {
+	if err := c.ConfigureSharding(ctx, append(sharder, "log_level = INFO")...); err != nil {
 		return nil, err
 	}
 	return c, c.fill(database, rows)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"apus/ci/bench/load"
+	"apus/ci/harness"
 	"apus/ci/interop/peer"
 	"apus/impl/host"
 )
@@ -61,7 +62,7 @@ func (b *bench) runLoad(ctx context.Context, l *clients) error {
 		group.Go(func() error { return l.putObjects(running, pace.C) })
 	}
 	group.Go(func() error { return l.listPages(running) })
-	var sharders []*peer.Daemon
+	var sharders []*harness.Process
 	group.Go(func() (err error) {
 		if sharders, err = b.measure(running, l); err == nil {
 			stop()
@@ -93,7 +94,7 @@ func (b *bench) runLoad(ctx context.Context, l *clients) error {
 }
 
 // startAll starts a daemon on every node.
-func (c *cluster) startAll(name string) (all []*peer.Daemon, err error) {
+func (c *cluster) startAll(name string) (all []*harness.Process, err error) {
 	for node := range replicas {
 		d, err := c.StartSharding(node, peer.Apus, name)
 		if err != nil {
@@ -105,7 +106,7 @@ func (c *cluster) startAll(name string) (all []*peer.Daemon, err error) {
 }
 
 // measure takes the baseline, starts the sharders, and watches the clients until all replicas are sharded.
-func (b *bench) measure(ctx context.Context, l *clients) ([]*peer.Daemon, error) {
+func (b *bench) measure(ctx context.Context, l *clients) ([]*harness.Process, error) {
 	if err := host.Sleep(ctx, b.window); err != nil {
 		return nil, err
 	}

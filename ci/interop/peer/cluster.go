@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"apus/ci/harness"
 	"apus/impl/host"
 	"apus/impl/host/real"
 	"apus/impl/tools/layout"
@@ -44,13 +45,13 @@ type Plan struct {
 type Cluster struct {
 	Dir           string
 	Layout        layout.Cluster
-	Auth          []string  // URL of each proxy, as in Plan.Proxies
-	Proxies       []*Daemon // as in Plan.Proxies
+	Auth          []string           // URL of each proxy, as in Plan.Proxies
+	Proxies       []*harness.Process // as in Plan.Proxies
 	bin           *Binaries
 	pythonDaemons []string
-	daemons       []*Daemon
-	stopped       []*Daemon            // daemons of nodes that were stopped
-	nodes         map[string][]*Daemon // daemons of the storage nodes that have their own processes
+	daemons       []*harness.Process
+	stopped       []*harness.Process            // daemons of nodes that were stopped
+	nodes         map[string][]*harness.Process // daemons of the storage nodes that have their own processes
 	listeners     []listener
 }
 
@@ -60,19 +61,19 @@ func FS() host.FS { return real.New("interop", slog.New(slog.DiscardHandler)).FS
 const hashSuffix = "interop"
 
 // Up creates a cluster under p.Dir and starts it. On success, the caller must call Down.
-func Up(ctx context.Context, b *Binaries, ports *Ports, p Plan) (*Cluster, error) {
-	c := &Cluster{Dir: p.Dir, bin: b, pythonDaemons: p.PythonDaemons, nodes: map[string][]*Daemon{}}
-	if err := c.createLayout(ports, p); err != nil {
+func Up(ctx context.Context, b *Binaries, p Plan) (*Cluster, error) {
+	c := &Cluster{Dir: p.Dir, bin: b, pythonDaemons: p.PythonDaemons, nodes: map[string][]*harness.Process{}}
+	if err := c.createLayout(p); err != nil {
 		return nil, err
 	}
-	if err := c.start(ctx, ports, p); err != nil {
+	if err := c.start(ctx, p); err != nil {
 		c.Down()
 		return nil, err
 	}
 	return c, nil
 }
 
-func (c *Cluster) createLayout(ports *Ports, p Plan) error {
+func (c *Cluster) createLayout(p Plan) error {
 	etc := filepath.Join(c.Dir, "etc")
 	c.Layout = layout.Cluster{
 		Replicas: p.Replicas, PartPower: 6, RingSeed: 1, Users: layout.TestUsers(), HashSuffix: hashSuffix,
@@ -83,7 +84,7 @@ func (c *Cluster) createLayout(ports *Ports, p Plan) error {
 		c.Layout.Default = Common()
 	}
 	for i := range p.Storage {
-		n, err := NewNode(ports, c.Dir, i+1)
+		n, err := NewNode(c.Dir, i+1)
 		if err != nil {
 			return err
 		}
@@ -102,7 +103,7 @@ func (c *Cluster) createLayout(ports *Ports, p Plan) error {
 		}
 	}
 	for i := range p.Proxies {
-		port, err := ports.Take()
+		port, err := harness.ReservePort()
 		if err != nil {
 			return err
 		}
@@ -117,12 +118,12 @@ func (c *Cluster) createLayout(ports *Ports, p Plan) error {
 // NewNode returns the n-th storage node (counting from 1) of a cluster under dir, with its own
 // loopback address. All nodes share dir/etc; their .conf files are in dir/etc/nodeN, and their
 // device is dir/srv/nodeN/dN.
-func NewNode(ports *Ports, dir string, n int) (layout.Node, error) {
+func NewNode(dir string, n int) (layout.Node, error) {
 	name := fmt.Sprintf("node%d", n)
 	var p [3]int
 	for i := range p {
 		var err error
-		if p[i], err = ports.Take(); err != nil {
+		if p[i], err = harness.ReservePort(); err != nil {
 			return layout.Node{}, err
 		}
 	}
@@ -146,8 +147,8 @@ func Common() []string {
 	}
 }
 
-func (c *Cluster) start(ctx context.Context, ports *Ports, p Plan) error {
-	port, err := ports.Take()
+func (c *Cluster) start(ctx context.Context, p Plan) error {
+	port, err := harness.ReservePort()
 	if err != nil {
 		return err
 	}
@@ -186,7 +187,7 @@ func (c *Cluster) start(ctx context.Context, ports *Ports, p Plan) error {
 // await waits until all daemons started since the last call are listening.
 func (c *Cluster) await(ctx context.Context) error {
 	for _, l := range c.listeners {
-		if err := l.daemon.await(ctx, l.addr); err != nil {
+		if err := l.daemon.AwaitListener(ctx, harness.StartTimeout, l.addr); err != nil {
 			return err
 		}
 	}
@@ -200,7 +201,7 @@ func (c *Cluster) End(node int, kill bool) {
 	name := c.Layout.Nodes[node].Name
 	for _, d := range c.nodes[name] {
 		if !kill {
-			_ = d.cmd.Process.Signal(syscall.SIGTERM) // signal all first; Stop waits for each
+			_ = d.Signal(syscall.SIGTERM) // signal all first; Stop waits for each
 		}
 	}
 	for _, d := range c.nodes[name] {
@@ -209,7 +210,7 @@ func (c *Cluster) End(node int, kill bool) {
 		} else {
 			d.Stop()
 		}
-		c.daemons = slices.DeleteFunc(c.daemons, func(other *Daemon) bool { return other == d })
+		c.daemons = slices.DeleteFunc(c.daemons, func(other *harness.Process) bool { return other == d })
 		c.stopped = append(c.stopped, d)
 	}
 	c.nodes[name] = nil
@@ -229,18 +230,18 @@ func (c *Cluster) Begin(ctx context.Context, node int, m Implementation) error {
 	if err != nil {
 		return err
 	}
-	c.nodes[n.Name] = []*Daemon{d}
+	c.nodes[n.Name] = []*harness.Process{d}
 	c.started(d, n.IP, n.Ports.Account, n.Ports.Container, n.Ports.Object)
 	return c.await(ctx)
 }
 
 // listener is an address that a daemon has to listen on.
 type listener struct {
-	daemon *Daemon
+	daemon *harness.Process
 	addr   string
 }
 
-func (c *Cluster) started(d *Daemon, ip string, ports ...int) {
+func (c *Cluster) started(d *harness.Process, ip string, ports ...int) {
 	c.daemons = append(c.daemons, d)
 	for _, port := range ports {
 		c.listeners = append(c.listeners, listener{d, net.JoinHostPort(ip, strconv.Itoa(port))})
@@ -292,7 +293,7 @@ func (c *Cluster) startNode(n layout.Node, m Implementation) error {
 	return nil
 }
 
-func (c *Cluster) startDaemon(n layout.Node, m Implementation, name string) (*Daemon, error) {
+func (c *Cluster) startDaemon(n layout.Node, m Implementation, name string) (*harness.Process, error) {
 	kind, _, _ := strings.Cut(name, "-")
 	d, err := c.bin.Start(m, name, n.SwiftDir, filepath.Join(n.ConfDir, kind+"-server.conf"), c.log(n.Name+"-"+name))
 	if err == nil {
@@ -321,7 +322,7 @@ func (c *Cluster) startProxy(m Implementation, p layout.Proxy) error {
 }
 
 // registerProxy records that d runs the proxy p.
-func (c *Cluster) registerProxy(d *Daemon, p layout.Proxy) {
+func (c *Cluster) registerProxy(d *harness.Process, p layout.Proxy) {
 	c.started(d, p.IP, p.Port)
 	c.Proxies = append(c.Proxies, d)
 	c.Auth = append(c.Auth, fmt.Sprintf("http://%s:%d/auth/v1.0", p.IP, p.Port))
@@ -341,7 +342,7 @@ func (c *Cluster) proxyConf(p layout.Proxy, cache string) string {
 // Down stops every daemon, in reverse start order.
 func (c *Cluster) Down() {
 	for _, v := range slices.Backward(c.daemons) {
-		_ = v.cmd.Process.Signal(os.Interrupt)
+		_ = v.Signal(syscall.SIGINT)
 	}
 	for _, v := range slices.Backward(c.daemons) {
 		v.Kill()
@@ -354,8 +355,8 @@ func (c *Cluster) Stop() error {
 	const timeout = 90 * time.Second // apus may wait a minute for its connections
 	var errs []error
 	for _, d := range slices.Backward(c.daemons) {
-		if d.stop(timeout); !d.cmd.ProcessState.Success() {
-			errs = append(errs, fmt.Errorf("%s has not exited cleanly within %v of SIGTERM: %v", d.Name, timeout, d.cmd.ProcessState))
+		if err := d.StopWithin(timeout); err != nil {
+			errs = append(errs, fmt.Errorf("%s has not exited cleanly after SIGTERM: %w", d.Name, err))
 		}
 	}
 	c.stopped, c.daemons = append(c.stopped, c.daemons...), nil
@@ -382,10 +383,10 @@ func (c *Cluster) PauseNode(node int) error {
 // Resume continues the daemons if they are paused.
 func (c *Cluster) Resume() error { return signalAll(c.daemons, syscall.SIGCONT) }
 
-func signalAll(daemons []*Daemon, sig syscall.Signal) error {
+func signalAll(daemons []*harness.Process, sig syscall.Signal) error {
 	var errs []error
 	for _, d := range daemons {
-		errs = append(errs, d.signal(sig))
+		errs = append(errs, d.SignalGroup(sig))
 	}
 	return errors.Join(errs...)
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"apus/ci/harness"
 )
 
 // sharderClient is the pipeline of the sharder's internal client. It has no cache.
@@ -24,8 +26,8 @@ allow_account_management = true
 
 // ConfigureSharding writes each node's SharderConf, with extra "key = value" lines for the
 // container-sharder, and starts the rsync daemon through which Python Swift exchanges databases.
-func (c *Cluster) ConfigureSharding(ctx context.Context, ports *Ports, sharder ...string) error {
-	port, err := ports.Take()
+func (c *Cluster) ConfigureSharding(ctx context.Context, sharder ...string) error {
+	port, err := harness.ReservePort()
 	if err != nil {
 		return err
 	}
@@ -60,7 +62,7 @@ func (c *Cluster) SharderConf(node int) string {
 }
 
 // StartSharding starts the daemon name with a node's SharderConf. Down stops it.
-func (c *Cluster) StartSharding(node int, m Implementation, name string) (*Daemon, error) {
+func (c *Cluster) StartSharding(node int, m Implementation, name string) (*harness.Process, error) {
 	n := c.Layout.Nodes[node]
 	d, err := c.bin.Start(m, name, n.SwiftDir, c.SharderConf(node), c.log(n.Name+"-"+name))
 	if err == nil {

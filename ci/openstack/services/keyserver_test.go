@@ -21,6 +21,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/ci/harness"
 	"apus/ci/interop/peer"
 	"apus/ci/openstack"
 	"apus/impl/client/barbican"
@@ -53,7 +54,7 @@ func TestKMIP(t *testing.T) {
 	script := func(args ...string) []string {
 		return append(python(t, "pykmip.py", dir, port), args...)
 	}
-	server := serve(t, port, script("serve")...)
+	server := harness.Serve(t, "127.0.0.1:"+port, script("serve")...)
 	addKey := func(key kmip.Key) string {
 		return command(t, script("add-key", fmt.Sprint(uint32(key.Algorithm)), hex.EncodeToString(key.Material))...)
 	}
@@ -85,7 +86,7 @@ const keyServerPassword = "key-server-password"
 func TestBarbican(t *testing.T) {
 	identity, port := openstack.SharedKeystone(t), freePort(t)
 	validator := identity.AddUser(keystone.User{Name: "barbican", Project: "service", Roles: []string{"admin"}})
-	server := serve(t, port, python(t, "serve_barbican.py", t.TempDir(), port, identity.URL(), validator.Name, validator.Password, validator.Project)...)
+	server := harness.Serve(t, "127.0.0.1:"+port, python(t, "serve_barbican.py", t.TempDir(), port, identity.URL(), validator.Name, validator.Password, validator.Project)...)
 	endpoint := "http://127.0.0.1:" + port
 	identity.AddEndpoint(barbican.ServiceType, "RegionTwo", endpoint)
 
@@ -133,7 +134,7 @@ func TestBarbican(t *testing.T) {
 
 // testKeymaster has apus and Python Swift encrypt an object with each of the keys, which are given
 // by root secret ID, and has the other decrypt it. It then ends the key server.
-func testKeymaster(t *testing.T, name, options string, server *peer.Daemon, keys map[string]string) {
+func testKeymaster(t *testing.T, name, options string, server *harness.Process, keys map[string]string) {
 	c := startCluster(t)
 	for id, key := range keys {
 		options += strings.TrimSuffix("key_id_"+id, "_") + " = " + key + "\n"

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/ci/harness"
 	"apus/ci/interop/peer"
 	"apus/ci/openstack"
 )
@@ -26,41 +27,24 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-var (
-	ports    = sync.OnceValue(peer.NewPorts)
-	binaries = sync.OnceValues(func() (_ *peer.Binaries, err error) {
-		if binDir, err = os.MkdirTemp("", "apus-services-"); err != nil {
-			return nil, err
-		}
-		return peer.Build("../../..", binDir)
-	})
-)
+var binaries = sync.OnceValues(func() (_ *peer.Binaries, err error) {
+	if binDir, err = os.MkdirTemp("", "apus-services-"); err != nil {
+		return nil, err
+	}
+	return peer.Build("../../..", binDir)
+})
 
-func freePort(t *testing.T) string {
-	port, err := ports().Take()
-	require.NoError(t, err)
-	return fmt.Sprint(port)
-}
+func freePort(t *testing.T) string { return fmt.Sprint(harness.Port(t)) }
 
 // supervise returns a function that takes the result of starting a daemon, and ends the daemon
 // with the test.
-func supervise(t *testing.T) func(*peer.Daemon, error) *peer.Daemon {
-	return func(d *peer.Daemon, err error) *peer.Daemon {
+func supervise(t *testing.T) func(*harness.Process, error) *harness.Process {
+	return func(d *harness.Process, err error) *harness.Process {
 		t.Helper()
 		require.NoError(t, err)
-		t.Cleanup(func() {
-			if d.Kill(); t.Failed() {
-				t.Logf("%s:\n%s", d.Name, d.Tail())
-			}
-		})
+		d.KillAfter(t)
 		return d
 	}
-}
-
-// serve runs a server, which must listen on a port of 127.0.0.1, until the test ends.
-func serve(t *testing.T, port string, args ...string) *peer.Daemon {
-	t.Helper()
-	return supervise(t)(peer.Listening(t.Context(), filepath.Join(t.TempDir(), "log"), "127.0.0.1:"+port, args...))
 }
 
 // command runs a program and returns its standard output.
@@ -92,7 +76,7 @@ func startCluster(t *testing.T) *cluster {
 	b, err := binaries()
 	require.NoError(t, err)
 	c := &cluster{bin: b, memcached: "127.0.0.1:" + freePort(t)}
-	c.Cluster, err = peer.Up(t.Context(), b, ports(), peer.Plan{Dir: t.TempDir(), Storage: []peer.Implementation{peer.Apus}, Replicas: 1, OneProcess: true})
+	c.Cluster, err = peer.Up(t.Context(), b, peer.Plan{Dir: t.TempDir(), Storage: []peer.Implementation{peer.Apus}, Replicas: 1, OneProcess: true})
 	require.NoError(t, err)
 	t.Cleanup(c.Down)
 	supervise(t)(peer.Memcached(t.Context(), filepath.Join(t.TempDir(), "log"), c.memcached))
@@ -116,7 +100,7 @@ memcache_servers = %s
 `
 
 type proxy struct {
-	*peer.Daemon
+	*harness.Process
 	t      *testing.T
 	addr   string
 	client *http.Client
@@ -139,7 +123,7 @@ func (c *cluster) startProxy(t *testing.T, m peer.Implementation, filters, secti
 	p := &proxy{t: t, addr: "127.0.0.1:" + port, client: &http.Client{Transport: &http.Transport{DisableCompression: true}}}
 	t.Cleanup(p.client.CloseIdleConnections)
 	conf, log := c.writeProxyConf(t, port, filters, sections), filepath.Join(t.TempDir(), "log")
-	p.Daemon = supervise(t)(c.bin.Serve(t.Context(), m, "proxy-server", c.Layout.Nodes[0].SwiftDir, conf, log, p.addr))
+	p.Process = supervise(t)(c.bin.Serve(t.Context(), m, "proxy-server", c.Layout.Nodes[0].SwiftDir, conf, log, p.addr))
 	return p
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/ci/harness"
 	"apus/ci/interop/peer"
 	"apus/ci/openstack"
 	"apus/impl/client/oslomessaging"
@@ -34,7 +35,7 @@ log.file = false
 
 type rabbit struct {
 	rabbitmqtest.Service
-	*peer.Daemon
+	*harness.Process
 	dir, tlsAddr string
 }
 
@@ -58,8 +59,8 @@ func startRabbitMQ(t *testing.T) *rabbit {
 	writeFile(t, r.dir, ".erlang.cookie", []byte(cookie))
 	writeFile(t, r.dir, "rabbitmq.conf", fmt.Appendf(nil, rabbitConf, r.Broker.Addr, r.tlsAddr, r.dir, r.Broker.Password))
 	mapper, server := peer.RabbitMQ(r.dir, epmd, distribution)
-	serve(t, epmd, mapper...)
-	r.Daemon = serve(t, port, server...)
+	harness.Serve(t, "127.0.0.1:"+epmd, mapper...)
+	r.Process = harness.Serve(t, "127.0.0.1:"+port, server...)
 	return r
 }
 
