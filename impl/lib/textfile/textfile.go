@@ -22,9 +22,9 @@ var (
 	ErrTruncated = errors.New("is damaged: it ends in the middle of a character; rewrite it or restore a backup")
 )
 
-// Decode returns the text of a file in UTF-8, in the form that [Normalize] returns.
+// Decode returns a file's text as [Normalize] does. It converts UTF-16, and keeps other bytes, such as a comment in Latin-1.
 func Decode(raw string) (string, error) {
-	text, err := io.ReadAll(NewReader(strings.NewReader(raw)))
+	text, err := io.ReadAll(&reader{text: transform.NewReader(strings.NewReader(raw), unicode.BOMOverride(transform.Nop))})
 	if err != nil {
 		return "", err
 	}

@@ -20,7 +20,9 @@ func TestDecode(t *testing.T) {
 			assert.Equal(t, text, got, name)
 		}
 	}
-	assert.Equal(t, "a\nb\xe9\n", textfile.Normalize("\ufeffa\r\n\ufeffb\xe9\r\n"), "concatenated files, one of them Latin-1")
+	got, err := textfile.Decode("a\r\n\ufeffb\xe9\r\n")
+	assert.NoError(t, err)
+	assert.Equal(t, "a\nb\xe9\n", got, "concatenated files, one of them Latin-1")
 }
 
 func TestDecodeErrors(t *testing.T) {
@@ -34,8 +36,6 @@ func TestDecodeErrors(t *testing.T) {
 		"UTF-16BE without a BOM": {"\x00Z\x00o\x00\xeb", textfile.ErrNUL},
 		"UTF-32":                 {"\xff\xfe\x00\x00a\x00\x00\x00", textfile.ErrNUL},
 		"half a code unit":       {"\xff\xfea\x00b", textfile.ErrTruncated},
-		"Latin-1":                {"Zo\xeb\n", textfile.ErrNotUTF8},
-		"Latin-1 at the end":     {strings.Repeat("é", 10_000) + "\xeb", textfile.ErrNotUTF8},
 	} {
 		_, err := textfile.Decode(c.raw)
 		assert.ErrorIs(t, err, c.want, name)
@@ -43,6 +43,9 @@ func TestDecodeErrors(t *testing.T) {
 }
 
 func TestNewReader(t *testing.T) {
+	_, err := io.ReadAll(textfile.NewReader(strings.NewReader(strings.Repeat("é", 10_000) + "\xeb")))
+	assert.ErrorIs(t, err, textfile.ErrNotUTF8)
+
 	for name, raw := range textfiletest.Variants("AUTH_test/zoë🦆") {
 		got, err := io.ReadAll(textfile.NewReader(iotest.OneByteReader(strings.NewReader(raw))))
 		assert.NoError(t, err, name)
