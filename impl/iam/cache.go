@@ -41,7 +41,7 @@ type cache[K comparable, V any] struct {
 	queued atomic.Int32
 
 	mu              sync.Mutex
-	present, absent table[K, V]
+	present, absent entrySet[K, V]
 	loads           map[K]*load[V]
 }
 
@@ -66,7 +66,7 @@ type loader[V any] func(context.Context) (value *V, bytes int, err error)
 func newCache[K comparable, V any](grace time.Duration, bytes int) *cache[K, V] {
 	return &cache[K, V]{
 		grace: grace, clock: host.StartStopwatch(), misses: make(chan struct{}, maxMisses), loads: map[K]*load[V]{},
-		present: table[K, V]{limit: bytes}, absent: table[K, V]{limit: absentBytes},
+		present: entrySet[K, V]{limit: bytes}, absent: entrySet[K, V]{limit: absentBytes},
 	}
 }
 
@@ -196,10 +196,10 @@ func (c *cache[K, V]) forget(key K) {
 	delete(c.loads, key)
 }
 
-// table holds entries that take up to limit bytes together.
-type table[K comparable, V any] struct {
+// entrySet holds entries that take up to limit bytes together.
+type entrySet[K comparable, V any] struct {
 	lru.Cache[K, entry[V]]
 	limit int
 }
 
-func (t *table[K, V]) store(key K, e entry[V]) { t.Put(key, e, e.bytes+entryBytes, t.limit) }
+func (t *entrySet[K, V]) store(key K, e entry[V]) { t.Put(key, e, e.bytes+entryBytes, t.limit) }
