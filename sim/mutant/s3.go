@@ -55,7 +55,7 @@ func s3Bugs() []Mutant {
 		}, {
 			Name: "s3-owner-above-policy", Bug: "the owner of an S3 bucket can do what its policy denies to all principals",
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "policy-*"},
-			Edits: []Edit{{"impl/access/decide.go", "case result == policy.Deny:", "case result == policy.Deny && !d.isOwner():"}},
+			Edits: []Edit{{"impl/access/decide.go", "case result == accesspolicy.Deny:", "case result == accesspolicy.Deny && !d.isOwner():"}},
 		}, {
 			Name: "s3-policy-for-one", Bug: "DeleteObjects also deletes objects that the bucket policy protects",
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "policy-*"},
