@@ -31,8 +31,8 @@ func keystoneBugs() []Mutant {
 		foundWithKeystone("services", "keystone-timeout-ignored", "requests wait for a slow Keystone for longer than http_connect_timeout", "access/slow",
 			Edit{"impl/middleware/authtoken/settings.go", `opts.Seconds("http_connect_timeout", cfg.Timeout)`, `3 * opts.Seconds("http_connect_timeout", cfg.Timeout)`}),
 		foundWithKeystone("services", "requests-wait-for-broker", "requests wait for the message broker when the queue of notifications is full", "access/slow",
-			Edit{"impl/client/oslomessaging/notifier.go", "\tdefault:\n\t\tn.drop(1)\n", "\tcase <-n.stopping:\n\t\tn.drop(1)\n"}),
+			Edit{"impl/client/oslomessaging/oslomessaging.go", "\tdefault:\n\t\tn.drop(1)\n", "\tcase <-n.stopping:\n\t\tn.drop(1)\n"}),
 		foundWithKeystone("services", "notifier-gives-up", "no notifications are sent after an outage of the message broker", "notifications",
-			Edit{"impl/client/oslomessaging/notifier.go", "\t\t\tpause = min(2*pause, maxPause)\n", "\t\t\tfailuresLeft--\n"}),
+			Edit{"impl/client/oslomessaging/oslomessaging.go", "\t\t\tpause = min(2*pause, maxPause)\n", "\t\t\tfailuresLeft--\n"}),
 	}
 }
