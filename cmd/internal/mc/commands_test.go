@@ -86,6 +86,10 @@ func TestLifecycleRules(t *testing.T) {
 	c.input = exported
 	c.run("ilm import m/one")
 	assert.Equal(t, exported, c.run("ilm export m/one"))
+	c.input = `{"Rules": [{"ID": "a", "Status": "Enabled", "Expiration": {"Days": 1},
+		"Filter": {"And": {"Prefix": "tmp/", "Tag": {"Key": "temporary", "Value": "yes"}}}}]}`
+	c.run("ilm import m/one")
+	assert.Contains(t, c.run("ilm export m/one"), "temporary", "without its tag, the rule would expire more objects")
 	c.input = `{"Rules": [{"ID": "a", "Status": "Enabled", "Filter": {"Prefx": "tmp/"}, "Expiration": {"Days": 1}}]}`
 	c.refuses(map[string]string{"ilm import m/one": `unknown field "Prefx"`})
 	c.input = `{"Rules": [{"ID": "a", "Status": "Enabled", "Expiration": {"Days": 1, "NewerNoncurrentVersions": 3}}]}`

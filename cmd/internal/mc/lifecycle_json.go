@@ -22,7 +22,7 @@ type lifecycleRule struct {
 type lifecycleFilter struct {
 	Prefix                                    string           `json:",omitempty"`
 	Tags                                      []tags.Tag       `json:",omitempty"`
-	OnlyTag                                   *tags.Tag        `json:"Tag,omitempty"` // instead of Tags outside of And
+	OnlyTag                                   *tags.Tag        `json:"Tag,omitempty"` // exported instead of Tags outside of And
 	ObjectSizeGreaterThan, ObjectSizeLessThan *int64           `json:",omitempty"`
 	And                                       *lifecycleFilter `json:",omitempty"`
 }
@@ -89,9 +89,6 @@ func (r lifecycleRule) toS3() (lifecycle.Rule, error) {
 	} else if r.Filter == nil { // S3 requires one of the two
 		out.Filter = &lifecycle.Filter{}
 	}
-	if r.Filter != nil && r.Filter.OnlyTag != nil {
-		out.Filter.Tags = append(out.Filter.Tags, *r.Filter.OnlyTag)
-	}
 	const misplaced = "%s in the rule %q has a field of another action; remove that field"
 	if a := r.Expiration; a != nil {
 		out.Expiration = &lifecycle.Expiration{Days: a.Days, Date: a.Date, Marker: a.ExpiredObjectDeleteMarker}
@@ -121,6 +118,9 @@ func (f *lifecycleFilter) toS3() *lifecycle.Filter {
 	out := &lifecycle.Filter{Tags: f.Tags, Larger: f.ObjectSizeGreaterThan, Smaller: f.ObjectSizeLessThan, And: f.And.toS3()}
 	if f.Prefix != "" {
 		out.Prefix = &f.Prefix
+	}
+	if f.OnlyTag != nil {
+		out.Tags = append(out.Tags, *f.OnlyTag)
 	}
 	return out
 }
