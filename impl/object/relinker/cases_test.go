@@ -189,7 +189,8 @@ func TestReconLockAndRate(t *testing.T) {
 		time.AfterFunc(time.Minute, func() { _ = lock.Close() })
 		stats, err := n.run(Job{Step: Relink}, "files_per_second = 0.1")
 		require.Equal(t, 1, ExitCode(err))
-		require.InDelta(t, 60+10*stats.HashDirs, time.Since(start).Seconds(), 3)
+		paced := stats.HashDirs - 1 // the wait for the lock has earned the first its turn
+		require.InDelta(t, 60+10*paced, time.Since(start).Seconds(), 3)
 		n.requireAt(power + 1)
 
 		devices, code := n.recon()
