@@ -79,7 +79,6 @@ func Equivalents() []Equivalent {
 			Why:  "no storage server reads or stores that header",
 		},
 		{
-			ID:   "5e30c349cf",
 			What: "container/reconciler: the cache of container policies is cleared at 1001 entries, not 1000",
 			Why:  "the limit only bounds memory, and one more entry does not matter",
 		},
