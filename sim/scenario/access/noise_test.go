@@ -59,13 +59,15 @@ func TestClientsSendWhatTheProxyKnows(t *testing.T) {
 
 // proxySources returns the source files of the proxy and of the filters that serve objects.
 func proxySources(t *testing.T) (sources []string) {
-	for _, root := range []string{"access", "iam", "journal", "middleware", "proxy", "s3", "s3api", "versioning"} {
+	for _, root := range []string{"access", "bucket", "journal", "middleware", "notify", "proxy", "replicate", "s3", "s3api", "versioning", "web/objectcopy"} {
 		root = "../../../impl/" + root
 		require.NoError(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 			switch {
 			case err != nil:
 				return err
-			case slices.Contains([]string{"iam", "profile", "recon"}, entry.Name()):
+			case slices.Contains([]string{"journaltest", "profile", "recon"}, entry.Name()):
+				return fs.SkipDir
+			case slices.Contains([]string{"copier", "replica", "replication"}, entry.Name()): // what sites send to each other
 				return fs.SkipDir
 			case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 				return nil
