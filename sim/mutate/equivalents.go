@@ -79,10 +79,6 @@ func Equivalents() []Equivalent {
 			Why:  "no storage server reads or stores that header",
 		},
 		{
-			What: "container/reconciler: the cache of container policies is cleared at 1001 entries, not 1000",
-			Why:  "the limit only bounds memory, and one more entry does not matter",
-		},
-		{
 			ID:   "bffad61bf8",
 			What: "db/sqlitevfs: the arguments of errors.Is(err, io.EOF) are swapped when a header is read",
 			Why:  "both real and simulated files return io.EOF unwrapped",
