@@ -3,10 +3,10 @@
 // and asks for the [Facts] that it needs.
 //
 // s3api calls Decide for each operation. A [Gate] calls it for all other requests and sub-requests, whenever the
-// proxy or a filter calls web.Grant.Authorize. docs/concepts/access.md describes the rules.
+// proxy or a filter calls web.Request.CheckAccess or Denial. docs/concepts/access.md describes the rules.
 //
-// An auth filter must set Authorize with web.Grant.Decide or DecideFor, which combine it with the hook web.Grant.Gate.
-// If a filter after s3api assigns Authorize instead, its refusals stand, but no Gate checks the requests that it allows.
+// An auth filter sets Authorize with web.Grant.Decide or DecideFor, which combine it with the hook web.Grant.Gate.
+// If a filter assigns Authorize instead, web.Request.Denial applies the hook, as for a sender whom no policy can name.
 //
 // Package effect derives effects from the header that the proxy will store. A filter that gives a parameter a meaning declares its
 // effects in web.Request.Declared, as versioned_writes does for version-id. An effect that no one knows needs an owner.

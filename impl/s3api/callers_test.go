@@ -122,14 +122,14 @@ func TestDecisionsOfAuthFilterBeforeS3API(t *testing.T) {
 	}
 }
 
-// An auth filter that follows s3api and assigns Authorize, instead of calling Decide, decides alone about its callers.
-// No policy overrules its refusals, but neither does a Deny bind the callers whom it admits.
+// An auth filter that follows s3api may assign Authorize instead of calling Decide. Policies and Object Lock bind its
+// callers all the same, as if the filter preceded s3api.
 func TestDecisionsOfAuthFilterThatOnlySetsAuthorize(t *testing.T) {
 	checkDecisions(t, "tempurl container_sync s3api third_party", decisions{
 		//                 acl private allows denies closed locked link    tags
-		"owner":          "200 200     200    200    200    201    201     201",
-		"ACL user":       "200 403     403    200    200    201    201     201",
-		"anonymous":      "401 401     401    200    200    401    401     401",
+		"owner":          "200 200     200    403    200    403    201     marked",
+		"ACL user":       "200 403     403    403    403    403    foreign marked",
+		"anonymous":      "401 401     401    403    403    401    401     401",
 		"TempURL":        "200 200     200    403    403    403    400     marked",
 		"container sync": "200 200     200    200    200    403    foreign marked",
 	})

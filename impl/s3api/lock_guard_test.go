@@ -22,7 +22,7 @@ func staleAccount(*middleware.Env, *config.Section) (web.Filter, error) {
 			case !p.IsAccount() || req.Method != http.MethodGet && req.Method != http.MethodDelete:
 				return next.Serve(ctx, req)
 			case req.Method == http.MethodDelete:
-				if denial := req.Authorize(ctx, req); denial != nil {
+				if denial := req.Denial(ctx); denial != nil {
 					return denial
 				}
 				return web.NewResponse(http.StatusNoContent)

@@ -192,7 +192,7 @@ func (w *world) cluster(ctx context.Context, req *web.Request) *web.Response {
 	}
 	if exists && req.Method == http.MethodPost {
 		if req.ACL = w.Container(p.Container).Get("X-Container-Write"); req.Authorize != nil {
-			if denial := req.Authorize(ctx, req); denial != nil {
+			if denial := req.Denial(ctx); denial != nil {
 				return denial
 			}
 		}

@@ -68,16 +68,6 @@ func (o *eventualRequest) put(ctx context.Context) *web.Response {
 	return resp
 }
 
-// allowingHead returns an authorizer that allows a HEAD of one object and leaves the rest to the client's.
-func allowingHead(client web.Authorizer, object swift.Path) web.Authorizer {
-	return func(ctx context.Context, req *web.Request) *web.Response {
-		if _, p, _ := req.Swift(); req.Method == http.MethodHead && p == object {
-			return nil
-		}
-		return client(ctx, req)
-	}
-}
-
 // countingBody counts the bytes of a body whose length may be unknown.
 type countingBody struct {
 	web.Reader
@@ -170,7 +160,11 @@ func (o *eventualRequest) link(ctx context.Context, t target) *web.Response {
 
 	static := archive.IsStaticSymlink(h) // the symlink filter verifies it again, through the version
 	if static && req.Authorize != nil {
-		req.Authorize = allowingHead(o.req.Authorize, o.versionPath(t.id))
+		version := o.versionPath(t.id)
+		req.Authorize = o.req.Except(func(r *web.Request) bool {
+			_, path, _ := r.Swift()
+			return r.Method == http.MethodHead && path == version
+		})
 	}
 	// The version is kept even if the link is rejected, unless this request wrote it under a condition or
 	// as a static symlink, or the bucket has been deleted. Its row would then resurrect the versions container.

@@ -2,7 +2,6 @@ package versioning
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"strings"
 
@@ -30,24 +29,14 @@ func (o *objectRequest) versionUpload(id swift.Timestamp) *web.Request {
 	put.Unmetered = !o.req.Metered()
 	put.Verbatim = o.req.Verbatim
 	if o.req.Authorize != nil && archive.IsStaticSymlink(o.req.Header) {
-		put.Authorize = writesOnly(o.req.Authorize)
+		// The symlink filter reads the link's target with the client's rights.
+		put.Authorize = o.req.Except(func(r *web.Request) bool { return r.Method == http.MethodPut })
 	}
 	put.Header = withoutExpiry(o.req.Header)
 	put.Header.Set(swift.BackendAllowReservedNames, "true")
 	removeConditions(put.Header)
 	put.ContentLength, put.Phases, put.Footers = o.req.ContentLength, o.req.Phases, o.req.Footers
 	return put
-}
-
-// writesOnly returns an authorizer that allows a PUT and leaves other methods to the client's
-// authorizer. The symlink filter thereby reads a static symlink's target with the client's rights.
-func writesOnly(client web.Authorizer) web.Authorizer {
-	return func(ctx context.Context, req *web.Request) *web.Response {
-		if req.Method == http.MethodPut {
-			return nil
-		}
-		return client(ctx, req)
-	}
 }
 
 // withoutExpiry returns a copy of h without expiry headers. Versions outlive their link.

@@ -10,7 +10,8 @@ import (
 // decisions. Sub-requests inherit it.
 type Grant struct {
 	// Authorize decides whether the request may proceed once ACL is known, like Swift's swift.authorize. An auth
-	// filter sets it with [Grant.Decide] or [Grant.DecideFor]. A sub-request keeps it unless created with PreAuthorized.
+	// filter sets it, preferably with [Grant.Decide] or [Grant.DecideFor]. Other filters call it through
+	// [Request.CheckAccess] or [Request.Denial]. A sub-request keeps it unless created with PreAuthorized.
 	Authorize Authorizer
 	// Gate applies policies and Object Lock. s3api sets it before the auth filter runs, and Decide then makes it
 	// part of Authorize. In a pipeline without s3api, the iam filter sets it for its own users.
@@ -47,6 +48,7 @@ type Grant struct {
 
 	confined        bool // see Request.Permitted
 	ownerByOverride bool // see ActsAsOwner
+	gated           bool // the last call of Authorize has applied a Gate, or the request is exempt
 }
 
 // Authorizer returns the response that denies a request, or nil if it is allowed.
@@ -65,20 +67,59 @@ func (g *Grant) Decide(authorize Authorizer) { g.DecideFor(nil, authorize) }
 
 // DecideFor is like Decide, for an auth filter that knows the sender as an access.Sender.
 func (g *Grant) DecideFor(sender any, authorize Authorizer) {
-	gate := g.Gate
-	if gate == nil {
-		g.Authorize = authorize
-		return
+	if g.Gate != nil {
+		authorize = withGate(g.Gate, sender, authorize)
 	}
-	g.Authorize = func(ctx context.Context, req *Request) *Response {
+	g.Authorize = authorize
+}
+
+func withGate(gate Gate, sender any, authorize Authorizer) Authorizer {
+	return func(ctx context.Context, req *Request) *Response {
 		// The gate must see only what authorize finds out about this request: the owner of
 		// the source of a copy need not own its destination.
 		byOverride := req.Owner && req.AuthorizeOverride
 		req.Owner, req.ownerByOverride = false, byOverride
 		denial := gate(ctx, req, sender, authorize)
-		req.Owner = req.Owner || byOverride
+		req.Owner, req.gated = req.Owner || byOverride, true
 		return denial
 	}
+}
+
+// Denial returns the response that denies the request, or nil if it is allowed. Unlike [Request.CheckAccess], it does
+// not extend the permit.
+func (r *Request) Denial(ctx context.Context) *Response {
+	return denialOf(ctx, r, r.Authorize, r.Gate)
+}
+
+// Except returns an authorizer that allows the requests for which isExempt is true, and decides about all others as g
+// does. It is for a sub-request that a filter makes partly for itself, and partly with the client's rights.
+func (g *Grant) Except(isExempt func(*Request) bool) Authorizer {
+	authorize, gate := g.Authorize, g.Gate
+	return func(ctx context.Context, req *Request) *Response {
+		if isExempt(req) {
+			req.gated = true
+			return nil
+		}
+		return denialOf(ctx, req, authorize, gate)
+	}
+}
+
+// denialOf calls authorize. It allows no request that has not passed the gate, even if an auth filter has assigned
+// Authorize instead of calling Decide.
+func denialOf(ctx context.Context, req *Request, authorize Authorizer, gate Gate) *Response {
+	if authorize == nil {
+		return nil
+	}
+	if gate == nil {
+		return authorize(ctx, req)
+	}
+	owner := req.Owner
+	req.gated = false
+	if denial := authorize(ctx, req); denial != nil || req.gated {
+		return denial
+	}
+	req.Owner = owner
+	return withGate(gate, nil, authorize)(ctx, req)
 }
 
 // ActsAsOwner returns, while Gate runs, the value that Owner will have afterwards. Unlike Owner at that time,

@@ -29,7 +29,8 @@ func (r *Request) Target() effect.Target {
 func (r *Request) CheckAccess(ctx context.Context) *Response {
 	if r.Authorize == nil {
 		return nil
-	} else if denial := r.Authorize(ctx, r); denial != nil {
+	}
+	if denial := r.Denial(ctx); denial != nil {
 		return denial
 	}
 	if on := r.Target(); !effect.Applies(r.Declared, r.Method, on) {

@@ -43,7 +43,7 @@ func (f *Fetcher) isDenied(name string) bool {
 	if on := req.Target(); on.Part && on.SameKey(f.req.Target()) { // the parts of an object are its data
 		return false
 	}
-	denial := req.Authorize(f.ctx, req)
+	denial := req.Denial(f.ctx)
 	if denial == nil {
 		return false
 	}
@@ -54,7 +54,7 @@ func (f *Fetcher) isDenied(name string) bool {
 		return false
 	}
 	req.ACL = container.ReadACL
-	if denial = req.Authorize(f.ctx, req); denial == nil {
+	if denial = req.Denial(f.ctx); denial == nil {
 		return false
 	}
 	denial.Discard()

@@ -118,7 +118,7 @@ func (f *filter) authorizeDelete(ctx context.Context, client *web.Request, p swi
 	del.SetSwift(version, p)
 	del.ACL, del.Declared = container.WriteACL, declared
 	del.Declared = append(del.Effects(), inArchive...)
-	if denial := del.Authorize(ctx, del); denial != nil || !info.Strong(client, container) {
+	if denial := del.Denial(ctx); denial != nil || !info.Strong(client, container) {
 		return denial
 	}
 	return info.RefuseForImport(ctx, f.next, client, p)

@@ -93,7 +93,7 @@ func (v *siteRequest) authorize(ctx context.Context, acl string) *web.Response {
 	probe := *v.req
 	probe.Header = v.req.Header.Clone()
 	probe.ACL = acl
-	return probe.Authorize(ctx, &probe)
+	return probe.Denial(ctx)
 }
 
 // serveObject serves an object, or the index or listing of a directory.

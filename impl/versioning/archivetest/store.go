@@ -139,7 +139,7 @@ func (s *Store) authorize(ctx context.Context, req *web.Request, p swift.Path) *
 	}
 	s.mu.Unlock() // Authorize may send requests to this store
 	defer s.mu.Lock()
-	return req.Authorize(ctx, req)
+	return req.Denial(ctx)
 }
 
 func (s *Store) account(req *web.Request) *web.Response {
