@@ -22,6 +22,9 @@ func (s *Service) NewConsumer(r *journal.Runner) journal.Consumer {
 
 // Workers implements journal.Consumer.
 func (c *consumer) Workers() (all []func(context.Context), closeAll func(), err error) {
+	if c.localS3 == nil {
+		return nil, nil, errNoS3
+	}
 	return []func(context.Context){c.runLanes}, func() {}, nil
 }
 

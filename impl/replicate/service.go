@@ -3,6 +3,7 @@ package replicate
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -33,6 +34,8 @@ type Service struct {
 
 // LocalS3 returns a transport that serves S3 reads of an account's objects within the process, as sub-requests of req.
 type LocalS3 func(req *web.Request, account string) http.RoundTripper
+
+var errNoS3 = errors.New("this proxy cannot copy objects, because its pipeline lacks the filter s3api; add it")
 
 // New returns the service of a pipeline. next is the handler that follows the journaling filter. localS3 comes from the
 // s3api filter. Without it, the service can record tasks but not perform them.
