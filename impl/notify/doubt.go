@@ -103,8 +103,13 @@ func (k finder) findObject(ctx context.Context, e *notification.Event, d *doubt,
 // findRemoval is find for the deletion of a version. The null version has no name of its own, and so no tombstone.
 func (k finder) findRemoval(ctx context.Context, e *notification.Event, current journal.Object) (*notification.Event, error) {
 	v, err := k.Head(ctx, e.Version)
-	if err != nil || v.Exists || journal.IsMarker(v.Header) || v.At.IsZero() && e.Version != journal.NullVersion {
+	if err != nil {
 		return nil, err
+	}
+	stillThere := v.Exists || journal.IsMarker(v.Header)
+	lacksTombstone := v.At.IsZero() && e.Version != journal.NullVersion
+	if stillThere || lacksTombstone {
+		return nil, nil
 	}
 	e.Sequencer = k.removalSequencer(current.At, e.Version, v.Header)
 	return e, nil

@@ -31,8 +31,15 @@ func (o *eventualRequest) archiveCurrent(ctx context.Context) (versioned.Current
 			errResp.Discard()
 			return cur, nil
 		}
-		if errResp != nil || !now.Plain || now.Written == cur.Written || !o.s3() && !now.ID.After(cur.ID) {
+		if errResp != nil {
 			return cur, errResp
+		}
+		changed := now.Plain && now.Written != cur.Written
+		if !o.s3() { // a replica that is behind may have responded
+			changed = changed && now.ID.After(cur.ID)
+		}
+		if !changed {
+			return cur, nil
 		}
 	}
 	return versioned.Current{}, web.NewResponse(http.StatusServiceUnavailable)
@@ -40,7 +47,8 @@ func (o *eventualRequest) archiveCurrent(ctx context.Context) (versioned.Current
 
 func (o *eventualRequest) archiveOnce(ctx context.Context) (versioned.Current, *web.Response) {
 	cur, superseded, errResp := o.archive(ctx, copyPlan{order: asOriginal})
-	if errResp == nil && !superseded && cur.Plain && o.s3() && cur.Modified != cur.Written {
+	archived := errResp == nil && !superseded && cur.Plain
+	if archived && o.s3() && cur.Modified != cur.Written {
 		// The metadata of an earlier copy, such as the mark that Object Lock sets on replacing it, outlasts older data.
 		head := o.head(ctx, cur.ID)
 		head.Discard()

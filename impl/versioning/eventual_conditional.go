@@ -87,8 +87,11 @@ func (o *eventualRequest) removeUnlinked(ctx context.Context, id swift.Timestamp
 	}
 	// A concurrent S3 delete may have made this version current.
 	cur, errResp := o.loadCurrent(ctx)
-	if errResp == nil && (cur.LinksTo(id) || o.s3() && cur.Absent() && cur.Modified.After(id)) {
-		errResp = o.repairLink(ctx)
+	if errResp == nil {
+		unlinkedSince := o.s3() && cur.Absent() && cur.Modified.After(id)
+		if cur.LinksTo(id) || unlinkedSince {
+			errResp = o.repairLink(ctx)
+		}
 	}
 	if errResp != nil { // a rejection would promise that nothing has changed
 		resp.Discard()

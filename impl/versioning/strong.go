@@ -94,10 +94,12 @@ func (o *objectRequest) records() *record.Store {
 // serve dispatches the request. id is its version-id, and at that as a timestamp.
 func (s *strongRequest) serve(ctx context.Context, id string, at swift.Timestamp) *web.Response {
 	op, errResp := s.operation(id, at)
-	switch method := s.req.Method; {
+	method := s.req.Method
+	namesZero := id != "" && id != versioned.NullID && at.IsZero()
+	switch {
 	case errResp != nil:
 		return errResp
-	case id != "" && id != versioned.NullID && at.IsZero() && method != http.MethodGet && method != http.MethodHead:
+	case namesZero && method != http.MethodGet && method != http.MethodHead:
 		// No version has the ID 0, and an operation would take it for the current object.
 		return versionNotFound()
 	case IsRewrite(s.req):

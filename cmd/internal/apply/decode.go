@@ -3,7 +3,6 @@ package apply
 import (
 	"cmp"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -117,9 +116,6 @@ func readText(name string) (string, error) {
 		return "", fmt.Errorf("%s is larger than %d MiB; split it into several files", name, maxFile>>20)
 	}
 	text, err := textfile.Decode(string(raw))
-	if errors.Is(err, textfile.ErrNotUTF8) {
-		return textfile.Normalize(string(raw)), nil // checkLines refuses it, and names the line
-	}
 	if err != nil {
 		return "", fmt.Errorf("%s %w", name, err)
 	}

@@ -48,7 +48,7 @@ func load(h *host.Host, dir string) (*health.Cluster, error) {
 }
 
 const (
-	userAgent       = "apus whole"
+	userAgent       = "apus health"
 	concurrency     = 64 // nodes queried concurrently
 	connTimeout     = 3 * time.Second
 	nodeTimeout     = 30 * time.Second
