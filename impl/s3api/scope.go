@@ -42,7 +42,7 @@ func (a *authorizer) checkAuthFilter(ctx context.Context, req *web.Request) *web
 	if r.Authorize == nil {
 		return web.NewResponse(http.StatusForbidden)
 	}
-	return r.Authorize(ctx, req)
+	return r.DenialOf(ctx, req)
 }
 
 // inScope reports whether a sub-request concerns a resource that the policy was evaluated for.

@@ -48,7 +48,7 @@ type Grant struct {
 
 	confined        bool // see Request.Permitted
 	ownerByOverride bool // see ActsAsOwner
-	gated           bool // the last call of Authorize has applied a Gate, or the request is exempt
+	gated           bool // a Gate has allowed the request in the last call of Authorize, or the request is exempt
 }
 
 // Authorizer returns the response that denies a request, or nil if it is allowed.
@@ -80,15 +80,18 @@ func withGate(gate Gate, sender any, authorize Authorizer) Authorizer {
 		byOverride := req.Owner && req.AuthorizeOverride
 		req.Owner, req.ownerByOverride = false, byOverride
 		denial := gate(ctx, req, sender, authorize)
-		req.Owner, req.gated = req.Owner || byOverride, true
+		req.Owner, req.gated = req.Owner || byOverride, denial == nil
 		return denial
 	}
 }
 
 // Denial returns the response that denies the request, or nil if it is allowed. Unlike [Request.CheckAccess], it does
 // not extend the permit.
-func (r *Request) Denial(ctx context.Context) *Response {
-	return denialOf(ctx, r, r.Authorize, r.Gate)
+func (r *Request) Denial(ctx context.Context) *Response { return r.DenialOf(ctx, r) }
+
+// DenialOf is like [Request.Denial] for another request of the same client.
+func (g *Grant) DenialOf(ctx context.Context, req *Request) *Response {
+	return denialOf(ctx, req, g.Authorize, g.Gate)
 }
 
 // Except returns an authorizer that allows the requests for which isExempt is true, and decides about all others as g
@@ -105,7 +108,7 @@ func (g *Grant) Except(isExempt func(*Request) bool) Authorizer {
 }
 
 // denialOf calls authorize. It allows no request that has not passed the gate, even if an auth filter has assigned
-// Authorize instead of calling Decide.
+// Authorize instead of calling Decide. Without an authorizer, every request is allowed, as in Swift.
 func denialOf(ctx context.Context, req *Request, authorize Authorizer, gate Gate) *Response {
 	if authorize == nil {
 		return nil

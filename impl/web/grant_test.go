@@ -101,3 +101,36 @@ func TestPermittedNeedsAnEarlierDecision(t *testing.T) {
 	assert.True(t, allowed(req.PreAuthorized("PUT", "/v1/a/log/1", "X").CheckPermit()), "a filter's own data needs none either")
 	assert.Equal(t, 2, failures)
 }
+
+func TestNoAuthorizerBypassesTheGate(t *testing.T) {
+	for name, install := range map[string]func(*Request){
+		"Decide":     func(r *Request) { r.Decide(Allow) },
+		"assignment": func(r *Request) { r.Authorize = Allow },
+		"assignment after another filter": func(r *Request) {
+			r.Decide(refuse)
+			r.Authorize = Allow
+		},
+		"second chance after another filter": func(r *Request) {
+			r.Decide(refuse)
+			earlier := r.Authorize
+			r.Authorize = func(ctx context.Context, req *Request) *Response {
+				earlier(ctx, req).Discard()
+				return nil
+			}
+		},
+	} {
+		for _, open := range []bool{false, true} {
+			req := &Request{}
+			req.Gate = func(ctx context.Context, req *Request, _ any, authorize Authorizer) *Response {
+				if denial := authorize(ctx, req); denial != nil || open {
+					return denial
+				}
+				return refuse(ctx, req)
+			}
+			install(req)
+			assert.Equal(t, open, req.Denial(t.Context()) == nil, name)
+			assert.Equal(t, open, req.DenialOf(t.Context(), &Request{}) == nil, name)
+			assert.Equal(t, open, req.Except(func(*Request) bool { return false })(t.Context(), &Request{}) == nil, name)
+		}
+	}
+}
