@@ -33,6 +33,7 @@ func (h *multipartHandler) abortMultipartUpload() (*web.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Either a completion has won the race, or an earlier abort has left nothing to delete.
 	if record.State != multipart.Aborted || !u.hasMarker && freed.Parts == 0 {
 		return nil, u.noSuchUpload()
 	}
@@ -42,7 +43,8 @@ func (h *multipartHandler) abortMultipartUpload() (*web.Response, error) {
 // ifInitiated is the condition of AbortMultipartUpload.
 const ifInitiated = "X-Amz-If-Match-Initiated-Time"
 
-// checkInitiated compares ifInitiated with the time that ListMultipartUploads shows for an open upload.
+// checkInitiated returns PreconditionFailed if the header ifInitiated differs from the time that ListMultipartUploads
+// shows for the upload. It ignores the header if the upload is no longer open.
 func (c *call) checkInitiated(u *upload) error {
 	text := c.header.Get(ifInitiated)
 	if text == "" || !u.hasMarker {
@@ -62,7 +64,9 @@ func (c *call) checkInitiated(u *upload) error {
 	return nil
 }
 
-// abort closes an upload and returns its record, which is Completed if CompleteMultipartUpload won the race.
+// abort closes an upload's record, deletes its marker and frees its parts. It returns the record, which is Completed
+// instead of Aborted if CompleteMultipartUpload won the race. The parts then stay. abort returns OperationAborted if a
+// completion is at work whose outcome is not certain yet.
 func (m *uploadManager) abort(record *multipart.Record) (*multipart.Record, collector.Freed, error) {
 	c := m.call
 	store := c.uploadStore()
@@ -115,8 +119,9 @@ func (m *uploadManager) abortListed(u multipart.Upload) (bool, error) {
 	return err == nil && record.State == multipart.Aborted, err
 }
 
-// deleteSegments ends the uploads to a bucket that was just deleted, and deletes their parts and
-// containers. Uploads that are newer than before belong to a new bucket of the same name.
+// deleteSegments ends the uploads to a bucket that was just deleted, and deletes their parts and containers. If uploads
+// are left in a container, it queues that container for the collector, the daemon that deletes unused parts. before is
+// when the deletion began: later uploads belong to a new bucket of the same name.
 func (m *uploadManager) deleteSegments(before swift.Timestamp) error {
 	c := m.call
 	store, watch := c.uploadStore(), host.StartStopwatch()
@@ -144,8 +149,9 @@ const (
 
 var errBucketExists = errors.New("the bucket exists again")
 
-// endUploads ends the uploads in one container, and reports whether it has left any to the collector. It leaves only those
-// with a generation, because a new bucket of the name would inherit the others.
+// endUploads ends the uploads in one parts container, and reports whether it has left any to the collector. After
+// cleanupTime, it skips the uploads that have a [multipart.Generation], which binds them to the deleted bucket. It must
+// end the others itself, because a new bucket of the same name would inherit them.
 func (m *uploadManager) endUploads(p swift.Path, before swift.Timestamp, watch host.Stopwatch) (left bool, err error) {
 	c := m.call
 	var g panics.Group
@@ -161,6 +167,7 @@ func (m *uploadManager) endUploads(p swift.Path, before swift.Timestamp, watch h
 			continue
 		}
 		bound := row.Generation() != ""
+		// Skip an upload that is newer than the deletion, or that can be left to the collector when time is up.
 		if last, hasGenerations = u, hasGenerations || bound; row.LastModified > before.ISO() || bound && watch.Elapsed() > cleanupTime {
 			left = left || bound
 			continue
@@ -176,7 +183,8 @@ func (m *uploadManager) endUploads(p swift.Path, before swift.Timestamp, watch h
 	return left || hasGenerations && err != nil, err
 }
 
-// endUpload frees the parts of an upload to a deleted bucket.
+// endUpload frees the parts of an upload to a deleted bucket. It aborts the upload if that is still open. Parts that have
+// neither a marker nor a record are treated as those of a completed upload.
 func (m *uploadManager) endUpload(u multipart.Upload, hasMarker bool) error {
 	c := m.call
 	store := c.uploadStore()

@@ -77,7 +77,8 @@ func (a *authorizer) authorize(op operation) error {
 	return a.call.checkWritable()
 }
 
-// authorizeExisting authorizes an operation on a bucket or a key, and the source of a copy.
+// authorizeExisting authorizes an operation on an existing bucket or a key, and the source of a copy. It records whether
+// a policy has allowed the operation, and marks the call as trusted if Swift's ACLs are not to be consulted.
 func (a *authorizer) authorizeExisting(op operation) (err error) {
 	c := a.call
 	if !c.identity().MayUse(c.on(c.object())) {
@@ -112,7 +113,9 @@ func (a *authorizer) authorizeExisting(op operation) (err error) {
 	return a.probeWrite(c.key)
 }
 
-// checkACLs returns an error unless the ACLs allow an operation, or Swift's may when its sub-requests reach the auth filter.
+// checkACLs returns an error if the ACLs refuse an operation. unallowed is the first action that no policy has allowed.
+// Without s3_acl it returns nil for all but IAM users, because the auth filter applies Swift's ACLs later, to each
+// sub-request.
 func (a *authorizer) checkACLs(op operation, unallowed string) error {
 	switch c := a.call; {
 	case c.s3ACL:
@@ -153,10 +156,11 @@ func (a *authorizer) authorizeNew(op operation) error {
 	return a.probeWrite("")
 }
 
-// hidesBucket reports whether ListBuckets must omit a bucket.
+// hidesBucket reports whether ListBuckets must omit a bucket, for an IAM user who may list only some. GetBucketLocation
+// suffices to show the bucket, because a user with that right may be allowed to list just a prefix.
 func (a *authorizer) hidesBucket(name string) bool {
 	bucket := resourceRef{bucket: name}
-	return a.listsSome && !a.policiesAllow("ListBucket", bucket) && !a.policiesAllow("GetBucketLocation", bucket) // with it, the client may list a prefix
+	return a.listsSome && !a.policiesAllow("ListBucket", bucket) && !a.policiesAllow("GetBucketLocation", bucket)
 }
 
 // policiesAllow reports whether the policies alone allow an action.
@@ -172,7 +176,8 @@ func (a *authorizer) decideAction(action string, target resourceRef, acl func(un
 // anyKey stands for all keys of a bucket: a container's ACL is the same for each.
 const anyKey = "*"
 
-// probeWrite rejects a write to key, or to the bucket if key is empty, that Swift's ACLs would reject only after its body has been read and parsed.
+// probeWrite asks the auth filter now whether Swift's ACLs allow a write to key, or to the bucket if key is empty.
+// Otherwise a forbidden request would be rejected only after its body has been read and parsed.
 func (a *authorizer) probeWrite(key string) error {
 	c := a.call
 	if c.trusted || c.swiftOwner || isRead(c.client.Method) {
@@ -193,8 +198,9 @@ func (a *authorizer) probeWrite(key string) error {
 
 func isRead(method string) bool { return method == http.MethodGet || method == http.MethodHead }
 
-// deferReadGrant returns a function that checks once whether the grants of an object let the
-// client read it.
+// deferReadGrant returns a function that checks, on its first call, whether the grants of an object let the client read
+// it. If a policy has allowed the read, the grants matter only when the object turns out to be a link to something that
+// the policy does not cover (see grantsReach).
 func (a *authorizer) deferReadGrant(object resourceRef) func() error {
 	return sync.OnceValue(func() error {
 		own := *a.call
@@ -224,7 +230,9 @@ func (a *authorizer) authorizeCopySource() error {
 	if c.trusted {
 		return nil
 	}
-	err := a.checkSwiftACL(http.MethodPut, c.bucket, c.key) // reading the source bypasses Swift's ACLs, and so will the write
+	// A policy has allowed the read, so the call must become trusted to bypass Swift's ACLs. The write will then bypass
+	// them too, so the destination's ACL is checked here.
+	err := a.checkSwiftACL(http.MethodPut, c.bucket, c.key)
 	c.trusted = err == nil
 	return err
 }
@@ -267,7 +275,9 @@ func (a *authorizer) checkSwiftACL(method, bucket, key string) error {
 	return nil
 }
 
-// authorizeEachKey prepares authorizeDelete, and refuses a DeleteObjects early if it would refuse every key.
+// authorizeEachKey authorizes DeleteObjects before its body is read. Without policies, the ACLs decide for all keys at
+// once. With policies, authorizeDelete decides later for each key: authorizeEachKey then sets a.checkWrite for it, and
+// refuses the request only if neither a policy nor an ACL could allow any deletion.
 func (a *authorizer) authorizeEachKey(op operation) error {
 	c := a.call
 	if a.rules == nil {

@@ -42,6 +42,7 @@ func (s *aclStore) applyCannedACL(r *web.Request) error {
 	return err
 }
 
+// translateACL returns the values of X-Container-Read and X-Container-Write that correspond to a canned ACL.
 func translateACL(canned string) (read, write string, err error) {
 	switch canned {
 	case "private", "bucket-owner-read", "bucket-owner-full-control":
@@ -103,7 +104,8 @@ func (h *aclHandler) getACL() (*web.Response, error) {
 	return aclResponse(list, resp.Header)
 }
 
-// aclResponse returns the ACL of a bucket or an object that has the header h.
+// aclResponse returns the response to GetBucketAcl or GetObjectAcl. h is the header of the bucket or the object, which
+// tells whether an object is marked as private.
 func aclResponse(list *grants.List, h http.Header) (*web.Response, error) {
 	resp, err := xmlResponse(list.Document())
 	if err == nil && access.IsPrivate(h) {
@@ -181,7 +183,8 @@ func (h *aclHandler) putCannedObjectACL(canned string) (*web.Response, error) {
 	return web.Empty(http.StatusOK), nil
 }
 
-// checkPublicObjectACL returns an error unless an object can get a public canned ACL from the client.
+// checkPublicObjectACL returns an error unless the client may give an object a public canned ACL. Without s3_acl an
+// object has no ACL of its own, so only public-read is possible, and only in a bucket that is public already.
 func (h *aclHandler) checkPublicObjectACL(canned string, object http.Header) error {
 	have, err := h.call.container(h.call.bucket)
 	switch {
@@ -228,6 +231,7 @@ func cannedACLOf(text []byte) (string, error) {
 	return "private", nil
 }
 
+// getGrants serves GetBucketAcl and GetObjectAcl with s3_acl.
 func (h *aclHandler) getGrants() (*web.Response, error) {
 	query := url.Values{}
 	if err := h.versions.addVersionID(query); err != nil {
@@ -244,7 +248,7 @@ func (h *aclHandler) getGrants() (*web.Response, error) {
 	return aclResponse(list, header)
 }
 
-// putGrants replaces an ACL. The owner cannot change.
+// putGrants serves PutBucketAcl and PutObjectAcl with s3_acl. It refuses an ACL that names another owner.
 func (h *aclHandler) putGrants() (*web.Response, error) {
 	c := h.call
 	bucket, err := h.acls.grantsOf(c.bucket, "", nil)

@@ -79,7 +79,8 @@ func (c *call) policyTarget(action string) resourceRef {
 	return target
 }
 
-// effectsOf returns the effect of an action, and those that the request's headers and conditions add to it.
+// effectsOf returns everything for which a request must be authorized: the action itself, and what its headers and
+// conditions add. For example, a PutObject with x-amz-tagging also needs PutObjectTagging.
 func (a *authorizer) effectsOf(action string, target resourceRef, conditions http.Header) []effect.Effect {
 	c, on := a.call, a.call.on(target)
 	effects := []effect.Effect{effect.ForAction(action, on, effect.Required)}
@@ -119,7 +120,8 @@ func (a *authorizer) effectsOf(action string, target resourceRef, conditions htt
 	return effects
 }
 
-// comparesETag reports whether a write's conditions can confirm a guess of the object's content.
+// comparesETag reports whether If-Match or If-None-Match names an ETag, and not just "*". Such a write can confirm a
+// guess of the object's content, so a policy that denies GetObject must deny it too.
 func comparesETag(conditions http.Header) bool {
 	etags := slices.Concat(conditions.Values("If-Match"), conditions.Values("If-None-Match"))
 	return strings.Trim(strings.Join(etags, ""), "* \t") != ""
@@ -127,7 +129,8 @@ func comparesETag(conditions http.Header) bool {
 
 func (c *call) hasGrantHeaders() bool { return chunks.HasKeyPrefix(c.header, "X-Amz-Grant-") }
 
-// needOfObjectACL returns who needs an Allow for the ACL of an upload. No one does if it gives others no access.
+// needOfObjectACL returns who needs a policy to allow PutObjectAcl for an upload that has an ACL. No one does if the ACL
+// gives others no access (Implied), and otherwise IAM users do (Incidental).
 func (c *call) needOfObjectACL() effect.Need {
 	private := slices.Contains([]string{"", "private", "bucket-owner-full-control"}, c.header.Get("X-Amz-Acl"))
 	if !c.s3ACL || private && !c.hasGrantHeaders() {

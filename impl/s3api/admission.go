@@ -18,7 +18,8 @@ const (
 	maxSlotWait  = 5 * time.Second        // after which a request proceeds without a slot
 )
 
-// admission is a semaphore with leases.
+// admission is a semaphore whose slots are leased: a slot becomes free when its lease ends, even if its holder is still
+// at work.
 type admission chan struct{}
 
 // ticket is one request's claim on an admission slot. A nil ticket never waits.
@@ -36,7 +37,8 @@ func (a admission) ticketFor(length int64) *ticket {
 	return &ticket{slots: a}
 }
 
-// hold renews the lease of the ticket's slot, or waits for a slot if it has none.
+// hold renews the lease of the ticket's slot, or waits for a slot if it has none. After maxSlotWait it returns without
+// one.
 func (t *ticket) hold(ctx context.Context, lease time.Duration) {
 	if t == nil {
 		return

@@ -10,8 +10,8 @@ import (
 	"apus/impl/web"
 )
 
-// claim wraps the entire pipeline, so that every filter can tell a key from a route of its own
-// with [web.Request.ForS3].
+// claim wraps the entire pipeline. A path such as /info/x can be a filter's own route, or a key in the bucket "info".
+// claim attaches namesKey to each request, so that every filter can tell the two apart with [web.Request.ForS3].
 func (f *filter) claim(pipeline web.Handler) web.Handler {
 	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 		req.ClaimForS3(func() bool { return f.namesKey(ctx, req) })
@@ -62,7 +62,7 @@ func hasSwiftCredentials(req *web.Request) bool {
 	return req.RawQuery != "" && (req.Query().Has("temp_url_sig") || req.Query().Has("swiftinfo_sig"))
 }
 
-// announces reports whether a preflight request lists a header.
+// announces reports whether req is a CORS preflight request that lists a header in Access-Control-Request-Headers.
 func announces(req *web.Request, header string) bool {
 	listed := strings.ToLower(req.Header.Get("Access-Control-Request-Headers"))
 	return req.Method == http.MethodOptions && strings.Contains(listed, strings.ToLower(header))
@@ -86,8 +86,8 @@ func (c *call) outsideSwiftAPI() bool {
 	return !isRoute || c.client.ForS3()
 }
 
-// setAnonymous marks the request as an unsigned one for anonymous_account. If an auth filter
-// precedes s3api, its authorizer does not include the Gate hook yet.
+// setAnonymous marks the request as an unsigned one for anonymous_account. An auth filter that precedes s3api has set
+// Authorize before there was a Gate, the hook that applies bucket policies. setAnonymous therefore combines the two.
 func (c *call) setAnonymous() {
 	c.unsignedAccount = c.anonymousAccount
 	if c.client.Authorize != nil {

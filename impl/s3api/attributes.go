@@ -84,7 +84,9 @@ func (h *objectHandler) headForAttributes(query url.Values, newest bool) (*web.R
 	return resp, err
 }
 
-// readAttributes returns PreconditionFailed if the manifest that it reads belongs to another object than resp describes.
+// readAttributes builds the response to GetObjectAttributes from resp, the response to a HEAD of the object. For
+// ObjectParts it also reads the manifest. It returns PreconditionFailed if that belongs to another object than resp
+// describes, so that the caller can start again.
 func (h *objectHandler) readAttributes(resp *web.Response, wanted map[string]bool, query url.Values, newest bool) (*web.Response, error) {
 	c := h.call
 	doc := objectAttributes{}
@@ -124,6 +126,7 @@ func (h *objectHandler) readAttributes(resp *web.Response, wanted map[string]boo
 	return result, nil
 }
 
+// requestedAttributes returns the set of names in x-amz-object-attributes.
 func (h *objectHandler) requestedAttributes() (map[string]bool, error) {
 	wanted := map[string]bool{}
 	list := strings.Join(h.call.header["X-Amz-Object-Attributes"], ",")
@@ -173,6 +176,7 @@ func (h *objectHandler) objectParts(pieces []manifestPart, sum string) (*objectP
 	return out, nil
 }
 
+// headerNumber returns the non-negative integer in a request header, capped at limit, or def if the header is absent.
 func (h *objectHandler) headerNumber(name string, def, limit int64) (int64, error) {
 	v := h.call.header.Get(name)
 	if v == "" {

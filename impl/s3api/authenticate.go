@@ -14,8 +14,9 @@ var ignoreAuthentication = []string{
 	"proxy_logging", "ratelimit", "read_only", "slo", "staticweb", "symlink", "versioned_writes",
 }
 
-// authenticatorsOf returns the auth filters with which next begins. It returns nil if any other of the
-// filters, whose names are given, may take part in authentication.
+// authenticatorsOf returns the auth filters with which next, the rest of the pipeline, begins. names are the names of its
+// filters. A call can then authenticate a client by calling these filters directly, without a sub-request through the
+// whole pipeline. The result is nil if any other filter may take part in authentication.
 func authenticatorsOf(next web.Handler, names []string) (all []middleware.Authenticator) {
 	for _, name := range names {
 		if a, ok := next.(middleware.Authenticator); ok {
@@ -27,7 +28,8 @@ func authenticatorsOf(next web.Handler, names []string) (all []middleware.Authen
 	return all
 }
 
-// authenticate shows a TEST request to the auth filters. It returns the status of the response, or 0 if it has called them directly.
+// authenticate has the auth filters authenticate the client. r is a sub-request with the method TEST, which reaches no
+// storage node. authenticate returns the status of the response, or 0 if it has called the filters directly.
 func (c *call) authenticate(r *web.Request) (status int) {
 	if c.authenticators == nil {
 		resp := c.next.Serve(c.ctx, r)

@@ -29,7 +29,8 @@ type objectField struct {
 	name   string
 }
 
-// compare returns ServiceUnavailable if the field had another value earlier. With remember, it stores the first value.
+// compare returns ServiceUnavailable if another value has been remembered for the field. If none has, and remember is
+// set, it remembers this one.
 func (a *authorizedBy) compare(field objectField, value string, remember bool) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -48,8 +49,9 @@ func (a *authorizedBy) compare(field objectField, value string, remember bool) e
 // object returns the object or version that the request addresses.
 func (c *call) object() resourceRef { return resourceRef{c.bucket, c.key, c.query.Get("versionId")} }
 
-// checkAuthorized returns an error unless h has the grants and tags by which access to object is decided.
-// Every read remembers the grants, because deferReadGrant can check them after the object has been read.
+// checkAuthorized returns ServiceUnavailable if the header h of an object has other grants or tags than an earlier read
+// by this request has seen. Access would then be decided for one object, and granted to another. Every read remembers the
+// grants, because deferReadGrant can check them after the object has been read.
 func (c *call) checkAuthorized(object resourceRef, h http.Header) error {
 	if object.key == "" {
 		return nil
@@ -67,7 +69,9 @@ func (c *call) checkAuthorized(object resourceRef, h http.Header) error {
 // checkResponse applies checkAuthorized to a response that describes the object, as a 304, 409, 412 or 416 can.
 // It finishes the response if it returns an error.
 func (c *call) checkResponse(object resourceRef, resp *web.Response) error {
+	// A 409 with a timestamp comes from an object that exists but cannot be served.
 	broken := resp.Status == http.StatusConflict && resp.Header.Get(swift.BackendTimestamp) != ""
+	// An error that describes no object has no grants or tags to compare.
 	if !resp.OK() && !broken && (resp.Status == http.StatusNotFound || resp.Header.Get("X-Timestamp") == "") {
 		return nil
 	}

@@ -117,7 +117,10 @@ func (h *bucketHandler) createdResponse(resp *web.Response) *web.Response {
 	return resp
 }
 
-// existingBucketResponse returns the response to CreateBucket if a majority has the bucket, and nil otherwise.
+// existingBucketResponse handles a CreateBucket for a bucket that exists already, according to a majority of its
+// replicas. wanted is the container PUT that would create it. The result is an error such as BucketAlreadyOwnedByYou, or
+// a success if the cluster lets owners repeat CreateBucket and the settings are the same. It is nil, nil if the bucket
+// does not exist.
 func (h *bucketHandler) existingBucketResponse(wanted *web.Request) (*web.Response, error) {
 	c := h.call
 	if err := c.identify(); err != nil {
@@ -134,7 +137,8 @@ func (h *bucketHandler) existingBucketResponse(wanted *web.Request) (*web.Respon
 		return nil, err
 	}
 	head.Discard()
-	// An empty POST changes nothing, and needs the same right as a PUT.
+	// The HEAD has bypassed authorization. An empty POST checks the client's right: it needs the same one as a PUT, and
+	// changes nothing.
 	if err := c.doDiscard(c.request(http.MethodPost, c.bucket, "")); hasErrorCode(err, s3err.NoSuchBucket) {
 		return nil, nil
 	} else if err != nil {

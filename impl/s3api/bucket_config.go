@@ -29,7 +29,8 @@ func (b *bucketConfig) readSetting(name string) (string, error) {
 	return chunks.Join(resp.Header, name), nil
 }
 
-// writeSetting stores a setting of the bucket; "" removes it.
+// writeSetting stores a setting of the bucket, or removes it if text is "". It returns an empty response with the given
+// status.
 func (b *bucketConfig) writeSetting(name, text string, status int) (*web.Response, error) {
 	c := b.call
 	r := c.request(http.MethodPost, c.bucket, "")
@@ -42,8 +43,9 @@ func (b *bucketConfig) writeSetting(name, text string, status int) (*web.Respons
 	return web.Empty(status), nil
 }
 
-// refreshSettings bypasses the cache for a request that changes or deletes the bucket. Such requests derive
-// what they write from the present settings, which another proxy may have changed.
+// refreshSettings reads the bucket's settings again, bypassing the cache, if the request changes or deletes the bucket.
+// Such requests derive what they write from the present settings, which another proxy may have changed. In a strong
+// policy it also sets c.basis, so that the change commits only if those settings are still the same.
 func (b *bucketConfig) refreshSettings() error {
 	c := b.call
 	if c.key != "" || c.client.Method != http.MethodPut && c.client.Method != http.MethodDelete {
@@ -88,7 +90,8 @@ func (b *bucketConfig) lockRule() (rule lock.Rule, ok bool, err error) {
 	return rule, true, decodeSetting(have.Sysmeta[lockKey], &rule)
 }
 
-// noteMutableMeta calls markMutableMeta if r sets mutable metadata on an object.
+// noteMutableMeta calls markMutableMeta if the write r gives an object mutable metadata, such as tags or a retention. It
+// returns ServiceUnavailable if that reveals that a bucket with Object Lock has been replaced by one without.
 func (b *bucketConfig) noteMutableMeta(r *web.Request) error {
 	if !hasMutableMeta(r.Header) {
 		return nil
@@ -97,7 +100,8 @@ func (b *bucketConfig) noteMutableMeta(r *web.Request) error {
 	if err = cmp.Or(err, b.markMutableMeta()); err != nil || !wasLocked {
 		return err
 	}
-	// The mark refreshes the settings, which may be those of a new bucket. Only a strong policy would notice that by itself.
+	// Setting the mark refreshes the cached settings. Object Lock cannot be disabled, so if it is gone, the bucket has
+	// been deleted and created again. Only in a strong policy would the write notice that by itself.
 	if _, locked, err := b.lockRule(); err != nil || locked {
 		return err
 	}
@@ -113,7 +117,9 @@ func hasMutableMeta(h http.Header) bool {
 	return false
 }
 
-// markMutableMeta must precede the write, which can take effect although it fails.
+// markMutableMeta records in the bucket's sysmeta that its objects may have mutable metadata, such as tags or a
+// retention. A POST through the Swift API preserves that metadata only in buckets with this mark. Call it before the
+// write of the metadata, because a write can take effect although it fails.
 func (b *bucketConfig) markMutableMeta() error {
 	c := b.call
 	have, err := c.container(c.bucket)

@@ -63,6 +63,7 @@ func (h *policyHandler) putBucketPolicy() (*web.Response, error) {
 			return nil, err
 		}
 	}
+	// The policy is stored with the present IDs of the IAM users and roles that it names.
 	var ids []string
 	if service := c.services.IAM; service != nil {
 		if ids, err = service.Bind(c.ctx, c.client, rules.Principals()); err != nil {
@@ -72,8 +73,8 @@ func (h *policyHandler) putBucketPolicy() (*web.Response, error) {
 	return h.config.writeSetting(policySysmeta, access.PackPolicy(text, ids...), http.StatusNoContent)
 }
 
-// checkPublicPolicyAllowed returns an error if the public access block forbids a public policy. An import may bring one,
-// which its source has had from before the block.
+// checkPublicPolicyAllowed returns an error if the public access block forbids a public policy. An import is exempt,
+// because the source bucket may have got its public policy before it got the block.
 func (h *policyHandler) checkPublicPolicyAllowed() error {
 	c := h.call
 	switches, err := h.config.publicAccessBlock(c.bucket)

@@ -87,7 +87,8 @@ func (c *call) account() string {
 	return cmp.Or(c.client.Proof.Account, c.client.Proof.AccessKey)
 }
 
-// request returns a sub-request without a body.
+// request returns a sub-request without a body, for a path in the client's account. If the call is trusted, c.subrequests
+// authorizes it, and otherwise the auth filter does.
 func (c *call) request(method, container, object string) *web.Request {
 	r := c.client.Sub(method, "", source)
 	if c.trusted {
@@ -108,18 +109,21 @@ func (c *call) request(method, container, object string) *web.Request {
 	return r
 }
 
-// do sends a sub-request and converts an unsuccessful response to an S3 error. The caller must
-// finish a returned response.
+// do sends a sub-request and converts an unsuccessful response to an S3 error. The caller must finish a returned
+// response. Before it sends r, do adds the headers that a change of bucket settings, a replica or an imported write
+// needs.
 func (c *call) do(r *web.Request) (*web.Response, error) {
 	path := swiftPath(r)
 	c.orderChange(r, path)
 	c.keepHistories(r, path)
 	imported := c.backdate(r, path)
 	resp := c.next.Serve(c.ctx, r)
+	// Swift responds 202 or 409 to a write whose timestamp is too old. A 409 with RefusedHeader has another cause.
 	if isLate := resp.Status == http.StatusAccepted || resp.Status == http.StatusConflict; imported && isLate && resp.Header[quorum.RefusedHeader] == nil {
 		resp.Discard()
 		return nil, s3err.TimestampConflict.New()
 	}
+	// A DELETE that has created a delete marker for a missing object gets 404, but has succeeded.
 	if succeeded(r.Method, path, resp.Status) || r.Method == http.MethodDelete && resp.Status == http.StatusNotFound && isDeleteMarker(resp.Header) {
 		return resp, nil
 	}
@@ -162,6 +166,7 @@ func (c *call) identify() error {
 		return s3err.ServiceUnavailable.New()
 	}
 	r.ResolveAccount() // ownership must not be decided for the placeholder
+	// Authorize is called only to learn whether the client is the account's owner or a reseller, which it records in r.
 	if r.Authorize != nil {
 		if denial := r.Authorize(c.ctx, r); denial != nil {
 			denial.Discard()
@@ -200,7 +205,8 @@ func (c *call) container(name string) (*info.ContainerInfo, error) {
 	return nil, s3err.InternalError.New()
 }
 
-// readDocument reads the request body, which may be empty.
+// readDocument reads the request body, which may be empty. For a change of bucket settings that may have to be repeated
+// (see ordered_settings.go), it keeps the body, so that a second call returns it again.
 func (c *call) readDocument(limit int64) ([]byte, error) {
 	if c.document != nil {
 		return c.document, nil
@@ -271,6 +277,7 @@ func streamingXMLResponse(doc any) (*web.Response, error) {
 	return &web.Response{Status: http.StatusOK, Header: http.Header{"Content-Type": {"application/xml"}}, Body: r, ContentLength: int64(size)}, nil
 }
 
+// byteCounter is an [io.Writer] that only counts the bytes.
 type byteCounter int64
 
 func (n *byteCounter) Write(p []byte) (int, error) {

@@ -15,10 +15,11 @@ import (
 
 // This file lets a client find the errors in several settings before it stores the first.
 
-// IsBucketName reports whether a bucket can be created with a name, unless the operator allows more.
+// IsBucketName reports whether name is a valid bucket name under the strict rules, which an operator can relax.
 func IsBucketName(name string) bool { return validBucket(name, true) }
 
-// CheckSetting returns the error with which every cluster refuses the document of a bucket's subresource, or nil.
+// CheckSetting validates the document for a subresource of a bucket, such as "cors", without storing it. It returns only
+// errors that every cluster would return, whatever its configuration.
 func CheckSetting(bucket, subresource string, text []byte) (err error) {
 	var parsed any
 	switch subresource {

@@ -29,8 +29,8 @@ const (
 	checksumTypeHeader      = "X-Amz-Checksum-Type"
 )
 
-// storedChecksum returns the checksum stored for an object of this size, or "" if there is
-// none. That of a dynamic large object describes its manifest, not its data.
+// storedChecksum returns the checksum stored for an object of this size as "algorithm=value", or "" if there is none. It
+// ignores the checksum of a dynamic large object, which describes the manifest and not the data.
 func storedChecksum(h http.Header, size int64) string {
 	sum, of, _ := strings.Cut(cmp.Or(h.Get(oldChecksumMeta), h.Get(checksumSysmeta)), " ")
 	if of != strconv.FormatInt(size, 10) || h.Get("X-Object-Manifest") != "" {
@@ -209,6 +209,8 @@ func (s *checksummer) headParts(pieces []manifestPart, algorithm string) ([]payl
 	return parts, nil
 }
 
+// headPart returns the size of a part, and its checksum if that has the given algorithm. The result has InvalidPart if
+// the part is missing, or if the client has listed a checksum that differs from the stored one.
 func (s *checksummer) headPart(p manifestPart, algorithm string) partResult {
 	container, name, _ := strings.Cut(strings.TrimPrefix(p.Path, "/"), "/")
 	matches := func(resp *web.Response) bool { return web.BareETag(resp.Header.Get("Etag")) == web.BareETag(p.Etag) }

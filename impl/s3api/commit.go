@@ -48,7 +48,8 @@ func (m *completion) lease() time.Duration {
 // dozen consecutive writes, and clients commonly time out after a minute.
 func (m *completion) responseLimit() time.Duration { return m.lease() - 15*time.Second }
 
-// commit returns the upload's record in a final state, or an error that leaves the upload open.
+// commit claims the upload's record, writes the manifest, and records the result. It returns the record in a final state,
+// which another request may have brought about, or an error that leaves the upload open.
 func (m *completion) commit() (*multipart.Record, error) {
 	record, claimed, err := m.records.Update(m.call.ctx, m.upload.record, m.claim)
 	if claimed && record.Closed() {
@@ -63,7 +64,9 @@ func (m *completion) commit() (*multipart.Record, error) {
 	}
 	ctx, cancel := context.WithTimeout(m.call.ctx, m.lease())
 	defer cancel()
-	// The order of hint, marker and manifest excludes an AbortMultipartUpload that has not seen the claim.
+	// Queue a hint for the collector, then check that the upload's marker exists, then write the manifest. An
+	// AbortMultipartUpload that has missed the claim deletes the marker and then looks for the hint. So either this
+	// request fails, or the abort does not delete the parts.
 	open := false
 	if err = m.records.Queue(ctx, record.Upload, true); err == nil {
 		_, open, err = m.records.Head(ctx, record.Marker())
@@ -98,7 +101,8 @@ func (m *completion) commit() (*multipart.Record, error) {
 	return m.confirm(record, resp.Header)
 }
 
-// confirm records that this request's manifest write has succeeded, with the response header h.
+// confirm sets the upload's record to Completed, after this request's manifest write has succeeded with the response
+// header h. It returns the stored record, which can be that of another request that has closed the upload first.
 func (m *completion) confirm(record *multipart.Record, h http.Header) (*multipart.Record, error) {
 	ctx := m.call.detached().ctx
 	done := record.With(multipart.Completed)
@@ -132,8 +136,9 @@ func (m *completion) confirm(record *multipart.Record, h http.Header) (*multipar
 	return other, err
 }
 
-// claim returns the next state of the record r. It takes over from a request with the same part
-// list that has not finished in time, since that request's proxy may have died.
+// claim returns the state Completing for the record r, with a lease for this request and the timestamp for its manifest.
+// It returns nil if the upload is closed. It takes over from a request with the same part list that has not finished in
+// time, since that request's proxy may have died.
 func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 	now := m.call.clock.Now()
 	switch {
@@ -161,15 +166,17 @@ func (m *completion) claim(r *multipart.Record) (*multipart.Record, error) {
 	return m.resume(r, claimed, now)
 }
 
-// resume amends the claim on a record r whose earlier completion may have written its manifest.
+// resume serves a retry: an earlier attempt, described by the record r, may have written its manifest. resume decides
+// whether the new claim reuses that attempt's timestamp, and returns the claim. If it finds that the earlier manifest has
+// settled the outcome, it returns r as Completed instead.
 func (m *completion) resume(r, claimed *multipart.Record, now time.Time) (*multipart.Record, error) {
 	fresh := claimed.Result
-	// With its first timestamp a repeated write creates no second version and loses to newer writes.
-	// Concurrent conditional writes must not share one: the loser deletes its version.
+	// If a retry keeps the timestamp of the first attempt, it creates no second version, and loses to newer writes. But
+	// concurrent conditional writes must not share a timestamp, because the loser deletes the version with that ID.
 	first, err := swift.ParseTimestamp(r.Timestamp)
 	recent, sameParts := err == nil && now.Sub(first.Time()) < maxRetryAge, r.Request != "" && r.ETag == m.want.ETag
 	sameRequest := recent && r.Request == m.want.Request
-	// The record of a key lets any attempts share one, and the earlier attempt may still be at work.
+	// Where the key's record orders the writes, any attempts can share a timestamp. The earlier one may still be at work.
 	sharesVersion := recent && sameParts && m.commitsInRecord()
 	if sharesVersion || sameRequest && (!m.hasCondition || r.Released) { // replicas must not store different retentions under one timestamp
 		claimed.Timestamp, claimed.Retention = r.Timestamp, r.Retention
@@ -197,7 +204,8 @@ func (m *completion) resume(r, claimed *multipart.Record, now time.Time) (*multi
 	return claimed, nil
 }
 
-// commitsInRecord reports whether the manifest is written to a versioned key in a strong policy.
+// commitsInRecord reports whether the manifest is written to a versioned key in a strong policy. Such a write commits in
+// the key's record, which is not the upload's record.
 func (m *completion) commitsInRecord() bool {
 	bucket, err := m.call.container(m.call.bucket)
 	return err == nil && bucket.VersionsContainer() != "" && m.call.isStrong()
@@ -220,12 +228,14 @@ func isSuperseded(err error) bool {
 	return errors.As(err, &f) && f.Reason == supersededReason
 }
 
-// release reopens the upload after a failure, and returns cause unless another request has
-// closed the upload.
+// release gives up the claim and reopens the upload after the failure cause. inDoubt says that the manifest may have been
+// written nevertheless. release returns cause or, if another request has closed the upload, that request's record.
 func (m *completion) release(record *multipart.Record, cause error, inDoubt bool) (*multipart.Record, error) {
 	ctx := m.call.detached().ctx
 	open := record.With(multipart.Open)
 	open.InDoubt, open.Released = record.InDoubt || inDoubt, true
+	// A retry normally reuses the timestamp. It does not if a newer write has superseded that timestamp, or if this
+	// attempt has certainly failed and either had a condition or follows no attempt whose outcome is unknown.
 	if !inDoubt && (!record.InDoubt || m.hasCondition) || isSuperseded(cause) {
 		open.Request = "" // the next attempt gets a new timestamp
 	}
@@ -245,8 +255,9 @@ func (m *completion) release(record *multipart.Record, cause error, inDoubt bool
 	return other, nil
 }
 
-// closedElsewhere records the outcome of a request that deleted the marker without regard to the
-// claim: a Python proxy's, or one that could not use conditional writes.
+// closedElsewhere is called if the upload's marker is gone although this request has claimed the record. Another request
+// has then ended the upload without regard to the claim: a Python proxy's, or one that could not use conditional writes.
+// closedElsewhere closes the record, as Completed if there is a manifest and otherwise as Aborted.
 func (m *completion) closedElsewhere(record *multipart.Record) (*multipart.Record, error) {
 	ctx := m.call.detached().ctx
 	refs, err := (&multipart.Finder{Store: m.records}).Find(ctx, record)
@@ -265,8 +276,9 @@ func (m *completion) closedElsewhere(record *multipart.Record) (*multipart.Recor
 	return other, err
 }
 
-// finish deletes the marker of a completed upload. AbortMultipartUpload on a Python proxy
-// ignores the record: if the marker is already gone, the parts may be too.
+// finish deletes the marker of a completed upload. If the marker is already gone, a Python proxy may have aborted the
+// upload and deleted its parts, because it ignores the record. finish then looks for the first part, and returns
+// NoSuchUpload if the parts have been lost.
 func (m *completion) finish(record *multipart.Record) error {
 	err := m.call.detached().doDiscard(m.call.request(http.MethodDelete, m.upload.Container, m.upload.Marker().Object))
 	if !hasErrorCode(err, s3err.NoSuchKey) {
@@ -279,7 +291,8 @@ func (m *completion) finish(record *multipart.Record) error {
 	if !m.wroteManifest {
 		return m.upload.noSuchUpload()
 	}
-	// A repeated completion deletes the marker too, and the parts go when a client deletes or overwrites their object.
+	// There is a harmless explanation too: a repeated completion has deleted the marker, and a client has since deleted
+	// or overwritten the object, which frees its parts. They are lost only if a manifest still refers to them.
 	refs, err := (&multipart.Finder{Store: m.records}).Find(m.call.ctx, record)
 	if err == nil && refs.Any() {
 		return m.upload.noSuchUpload()

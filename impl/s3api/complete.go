@@ -72,7 +72,7 @@ type completeHandler struct {
 	expected expectedObject
 }
 
-// completeMultipartUpload is idempotent: repeating it returns the same result.
+// completeMultipartUpload serves CompleteMultipartUpload. It is idempotent: repeating it returns the same result.
 func (h *completeHandler) completeMultipartUpload() (*web.Response, error) {
 	c, watch := h.call, host.StartStopwatch()
 	u, err := h.uploads.findUpload()
@@ -122,7 +122,9 @@ func (h *completeHandler) completeMultipartUpload() (*web.Response, error) {
 	})
 }
 
-// repeatCompleted responds to a request for an upload that has been completed already.
+// repeatCompleted responds to a CompleteMultipartUpload for an upload that is closed already. It repeats the success if
+// the upload was completed with the same part list, and otherwise returns NoSuchUpload. It also deletes a leftover
+// marker.
 func (h *completeHandler) repeatCompleted(u *upload, etag string) (*web.Response, error) {
 	c := h.call
 	if u.hasMarker {
@@ -147,8 +149,8 @@ func (h *completeHandler) repeatCompleted(u *upload, etag string) (*web.Response
 	return h.completedResponse(u, u.record, etag)
 }
 
-// reportCompletion gives the event for an upload that is acknowledged although another request has written its manifest. That one
-// may have failed before its event was queued.
+// reportCompletion queues the event of a completed upload whose manifest another request has written. That request may
+// have failed before it could queue the event, and the client is about to get a success from this one.
 func (c *call) reportCompletion(u *upload, record *multipart.Record, etag string) error {
 	if c.services.Completions == nil || !record.Acknowledges(etag) {
 		return nil
@@ -160,7 +162,8 @@ func (c *call) reportCompletion(u *upload, record *multipart.Record, etag string
 	return nil
 }
 
-// prepareCompletion checks what can be checked before the upload is claimed.
+// prepareCompletion validates the parts and the headers, and returns a completion with the manifest PUT ready to send. It
+// does not claim the upload's record yet.
 func (h *completeHandler) prepareCompletion(u *upload, pieces []manifestPart, etag string) (*completion, error) {
 	if err := cmp.Or(h.call.checkUploadEncryption(u), h.parts.checkRepeatedHeaders(u), h.call.inheritUploadConditions(u)); err != nil {
 		return nil, err
@@ -191,6 +194,7 @@ func (h *completeHandler) prepareCompletion(u *upload, pieces []manifestPart, et
 	}
 	conditions := [...]string{r.Header.Get(swift.BackendIfMatch), r.Header.Get(swift.BackendIfNoneMatch),
 		r.Header.Get(swift.BackendIfSize), r.Header.Get(swift.BackendIfLastModified)}
+	// The digest lets a later attempt recognize that it repeats this request (see completion.resume).
 	digest := sha256.New()
 	fmt.Fprintf(digest, "%s %q %q", etag, sum, conditions)
 	for _, p := range pieces {
@@ -208,8 +212,9 @@ func (h *completeHandler) prepareCompletion(u *upload, pieces []manifestPart, et
 	}, err
 }
 
-// defaultRetention returns the bucket's rule, unless the upload has asked for a retention or has parts that
-// no lock protects. The version is created by the completion, however long ago the upload began.
+// defaultRetention returns the bucket's default retention rule for the new version. The rule is read now, because the
+// completion creates the version, however long ago the upload began. The result is zero if the upload has asked for its
+// own retention, or if its parts are in the ordinary parts container, which Object Lock does not protect.
 func (h *completeHandler) defaultRetention(u *upload) (lock.Rule, error) {
 	requested := u.header.Get(retentionMeta) != "" && u.header.Get(defaultRetentionSysmeta) == ""
 	if requested || u.Container == h.call.bucket+uploadsSuffix {
@@ -219,9 +224,9 @@ func (h *completeHandler) defaultRetention(u *upload) (lock.Rule, error) {
 	return rule, err
 }
 
-// locateParts points each part to the stored attempt with the requested ETag. A part that is
-// not listed keeps Swift's name, for the slo filter to validate: a Python proxy may have
-// stored it without waiting for its row.
+// locateParts sets the path and the size of each piece. A part number can have been uploaded several times, each time as
+// a new object "key/id/N/nonce", so it chooses the one with the requested ETag. A part that is not listed keeps Swift's
+// name "key/id/N", for the slo filter to validate: a Python proxy may have stored it without waiting for its row.
 func (h *completeHandler) locateParts(u *upload, pieces []manifestPart) error {
 	parts, _, err := h.call.uploadStore().Parts(h.call.ctx, u.Upload)
 	if err != nil && (h.uploads.namesPartsImmutably() || u.record.MayHaveManifest()) {
@@ -234,7 +239,9 @@ func (h *completeHandler) locateParts(u *upload, pieces []manifestPart) error {
 	for i := range pieces {
 		want := &pieces[i]
 		switch n := slices.IndexFunc(attempts[want.number], func(p multipart.Part) bool { return p.ETag() == want.Etag }); {
-		case n > 0 && !u.record.MayHaveManifest(): // replaced, and not since an earlier attempt to complete
+		// The part has been replaced by a newer one. The old one is still accepted if an earlier attempt to complete the
+		// upload may have written a manifest with it.
+		case n > 0 && !u.record.MayHaveManifest():
 			return want.invalid()
 		case n >= 0:
 			stored := attempts[want.number][n]
@@ -244,7 +251,8 @@ func (h *completeHandler) locateParts(u *upload, pieces []manifestPart) error {
 	return nil
 }
 
-// parsePartList reads the list of parts and computes the S3 ETag of the resulting object.
+// parsePartList reads the list of parts and computes the S3 ETag of the resulting object: the MD5 of the parts' MD5s, "-"
+// and their number.
 func (h *completeHandler) parsePartList(u *upload) (pieces []manifestPart, etag string, err error) {
 	text, err := h.call.readDocument(maxComplete)
 	if err != nil {

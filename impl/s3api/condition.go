@@ -38,6 +38,8 @@ func (c *call) setWriteConditions(r *web.Request) error {
 	return c.translateWriteConditions(r, c.header)
 }
 
+// translateWriteConditions is like setWriteConditions, but takes the conditions from any header. DeleteObjects builds one
+// for each key.
 func (c *call) translateWriteConditions(r *web.Request, client http.Header) error {
 	if v := client.Get(ifSize); v != "" {
 		r.Header.Set(swift.BackendIfSize, strings.TrimSpace(v))
@@ -56,6 +58,7 @@ func (c *call) translateWriteConditions(r *web.Request, client http.Header) erro
 			r.Header.Set(swift.BackendPrefix+name, expandEtags(v))
 		}
 	}
+	// The ETag that S3 clients see is in sysmeta for a multipart object, the link to a version and a static large object.
 	if hasETagCondition {
 		for _, name := range [...]string{etagSysmeta, oldEtagSysmeta, linkEtag, sloEtag} {
 			web.AddEtagIsAt(r, name)
@@ -64,8 +67,8 @@ func (c *call) translateWriteConditions(r *web.Request, client http.Header) erro
 	return nil
 }
 
-// expandEtags extends a list of ETags by the stored form of each "etag-N", which is how
-// large objects that are not multipart uploads appear to S3 clients.
+// expandEtags appends "abc" to a list of ETags for each "abc-N" in it. S3 clients see the ETag of a large object that is
+// no multipart upload with the literal suffix -N, but it is stored without.
 func expandEtags(list string) string {
 	var out strings.Builder
 	out.WriteString(list)

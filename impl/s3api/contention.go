@@ -19,7 +19,8 @@ const (
 	maxRefusalDelay = 5 * time.Second
 )
 
-// paceRefusal delays the response to a write that has lost a compare-and-swap, while other writers of its key do too.
+// paceRefusal sleeps before the response to a write whose If-Match has failed, if other writers of the same key are
+// failing too. took is how long the write has taken.
 func (c *call) paceRefusal(err error, took time.Duration) {
 	lost := hasErrorCode(err, s3err.PreconditionFailed) || hasErrorCode(err, s3err.ConditionalRequestConflict)
 	if lost && !isRead(c.client.Method) && c.header.Get("If-Match") != "" {
@@ -43,7 +44,8 @@ type refusal struct {
 // age returns how long ago the response was sent. It is negative until then.
 func (r refusal) age() time.Duration { return r.scheduled.Elapsed() - r.delay }
 
-// schedule returns the delay for the refusal of a request that has taken some time.
+// schedule returns how long to delay the refusal of a write to key, so that it follows the key's previous refusal after a
+// pause. took is how long the write has taken.
 func (p *pacer) schedule(key string, took time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -54,7 +56,8 @@ func (p *pacer) schedule(key string, took time.Duration) time.Duration {
 		p.swept = host.StartStopwatch()
 	}
 	own := refusal{scheduled: host.StartStopwatch(), pause: min(refusalPause*took, maxRefusalPause)}
-	if last, ok := p.last[key]; ok && last.age() < took { // otherwise the request may be the same client's next one
+	// Delay only a request that began before the previous refusal was sent. A later one may be the same client's retry.
+	if last, ok := p.last[key]; ok && last.age() < took {
 		own.delay = min(max(last.pause-last.age(), 0), maxRefusalDelay)
 	}
 	p.last[key] = own

@@ -126,8 +126,9 @@ func (a *authorizer) forSource() *authorizer {
 	return auth
 }
 
-// authorizeCopy returns an error unless the client may bring about what only the open source of a copy reveals. h is the header that
-// the copy will have, and inherited that of the source unless the client replaces its metadata. Both are nil for a part.
+// authorizeCopy authorizes what becomes known only when the source of a copy has been opened: that it is a symlink to
+// another object, or that the copy inherits an expiry time or tags. h is the header that the copy will have. inherited is
+// the source's header, or nil if the client replaces the metadata. Both are nil for UploadPartCopy.
 func (a *authorizer) authorizeCopy(o *sourceObject, h, inherited http.Header) error {
 	c, tagged := a.call, *a
 	on, sources := c.on(c.policyTarget("PutObject")), web.CopySources(c.on(c.source), o.header)
@@ -152,7 +153,8 @@ func (a *authorizer) authorizeCopy(o *sourceObject, h, inherited http.Header) er
 	return nil
 }
 
-// sourceError returns the error of a copy whose source cannot be read because of err.
+// sourceError converts the error from reading the source of a copy to the one that S3 returns for a delete marker or a
+// missing version.
 func sourceError(err error, source resourceRef) error {
 	if isDeleteMarkerError(err) {
 		return s3err.InvalidRequest.WithMessage("The source of a copy request may not specifically refer to a delete marker by version id.")
@@ -220,7 +222,8 @@ type copyResult struct {
 	Sum          []checksumElement
 }
 
-// copyResponse returns the response to a successful copy.
+// copyResponse returns the response to a successful copy. resp is the response to its PUT, and name is the document's
+// root element.
 func (c *call) copyResponse(resp *web.Response, name string, sum []checksumElement) (*web.Response, error) {
 	resp.Discard()
 	c.dates.toClient(resp.Header)

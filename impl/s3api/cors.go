@@ -71,8 +71,7 @@ func (h *corsHandler) deleteBucketCORS() (*web.Response, error) {
 	return h.config.writeSetting(corsSysmeta, "", http.StatusNoContent)
 }
 
-// encodeSetting encodes a setting as text that is safe in headers, even when split into
-// chunks.
+// encodeSetting encodes a setting as percent-encoded JSON, which is safe in headers, even when split into chunks.
 func encodeSetting(v any) string {
 	text, _ := json.Marshal(v) // plain data
 	return swift.Quote(string(text), `{}[]":,*/+=@()'`)
@@ -97,7 +96,7 @@ func (h *corsHandler) cachedRules() (*cors.Rules, error) {
 	return decodeSettingCached(&c.parsed.cors, chunks.JoinSysmeta(have.Sysmeta, corsKey)), nil
 }
 
-// rulesFor returns the bucket's rules or else the default ones for a response to origin. It
+// rulesFor returns the bucket's CORS rules or, if it has none, the cluster's default rules for a response to origin. It
 // returns nil if neither apply.
 func (h *corsHandler) rulesFor(origin string, response http.Header) (*cors.Rules, error) {
 	rules, err := h.cachedRules()

@@ -33,8 +33,8 @@ func (rm *objectRemover) withAuthorizer(auth *authorizer) *objectRemover {
 	return &objectRemover{call: auth.call, auth: auth, versions: &versioningHandler{call: auth.call, config: auth.config}}
 }
 
-// remove deletes an object or, if query has a version-id, a version, together with its
-// multipart upload parts. The response has already been discarded.
+// remove deletes an object or, if query has a version-id, a version, together with its multipart upload parts. condition,
+// unless it is nil, adds conditions to the DELETE. The response has already been discarded.
 func (rm *objectRemover) remove(key string, query url.Values, condition func(*web.Request) error) (*web.Response, error) {
 	c := rm.call
 	release, err := trackParts(c, key, query)
@@ -49,6 +49,8 @@ func (rm *objectRemover) remove(key string, query url.Values, condition func(*we
 		}
 		specific := !query.Has("version-id") && hasSpecificCondition(r)
 		resp, err := c.do(r)
+		// A condition on the ETag, size or date fails with 412 for a key that has versions but no current object. Only a
+		// key without any version counts as missing.
 		if specific && hasErrorCode(err, s3err.NoSuchKey) {
 			marker, hidden, err := rm.versions.findDeleteMarker(key, true)
 			if err == nil && marker == "null" && !repeated { // the listed version may be that of a concurrent upload

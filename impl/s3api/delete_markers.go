@@ -60,6 +60,7 @@ func (h *versioningHandler) explainMissing(f *s3err.Error) *s3err.Error {
 		return f
 	}
 	if c.query.Has("versionId") {
+		// Only the 404 for a delete marker has a content type.
 		if f.Header.Get(swift.BackendContentType) == "" {
 			return c.object().noSuchVersion()
 		}

@@ -89,8 +89,8 @@ func (h *deleteHandler) deleteObjects() (*web.Response, error) {
 	return streamingXMLResponse(result)
 }
 
-// distinctKeys returns the longest prefix of a list in which no key repeats. Deletions of one key run
-// one after another: they take effect in the client's order and do not contend for the link.
+// distinctKeys returns the longest prefix of a list in which no key repeats. Deletions of one key thus run one after
+// another: they take effect in the client's order, and do not contend for the key's link to its current version.
 func distinctKeys(list []deleteEntry) []deleteEntry {
 	seen := map[string]bool{}
 	for i, d := range list {
@@ -165,6 +165,7 @@ type deleteOutcome struct {
 	err error
 }
 
+// deleteOne authorizes and deletes one entry of DeleteObjects. A missing object counts as deleted.
 func (h *deleteHandler) deleteOne(d deleteEntry) deleteOutcome {
 	outcome := deleteOutcome{row: deletedRow{Key: d.key, VersionID: d.version}}
 	object := resourceRef{h.call.bucket, d.key, d.version}
@@ -185,6 +186,7 @@ func (h *deleteHandler) deleteOne(d deleteEntry) deleteOutcome {
 		}
 		return outcome
 	}
+	// translateHeader returns a name for this header only if the content type is that of a delete marker.
 	if name, _ := translateHeader(swift.BackendContentType, resp.Header.Get(swift.BackendContentType)); name != "" {
 		outcome.row.Marker, outcome.row.MarkerID = true, resp.Header.Get("X-Object-Version-Id")
 	}
@@ -209,7 +211,8 @@ func (h *deleteHandler) deleteObject() (*web.Response, error) {
 	if id != "" {
 		absent.Header.Set("x-amz-version-id", id)
 	}
-	// NoSuchVersion rests on the bucket's cached settings. The versioning filter verifies it.
+	// NoSuchVersion is ignored here, because it rests on the bucket's cached settings. The versioning filter decides
+	// instead.
 	if err := h.versions.addVersionID(query); err != nil && !hasErrorCode(err, s3err.NoSuchVersion) {
 		return nil, err
 	}

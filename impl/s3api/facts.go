@@ -11,7 +11,8 @@ import (
 	"apus/impl/swift/effect"
 )
 
-// decide decides about effects of the operation. acl returns the error with which the ACLs refuse them.
+// decide returns whether the policies, or else the ACLs, allow all the effects. acl returns the error with which the ACLs
+// refuse them, or nil. Its argument is the first action that no policy has allowed.
 func (a *authorizer) decide(effects []effect.Effect, acl func(unallowed string) error) access.Verdict {
 	return access.Decide(a.call.identity(), effects, &facts{a, acl})
 }
@@ -21,7 +22,8 @@ var errNoACL error = s3err.AccessDenied.WithReason("policy")
 // noACL is the verdict of the ACLs on an action that only a policy can allow.
 func noACL(string) error { return errNoACL }
 
-// refusal returns the error for a verdict that has not allowed a request. Only IAM users are told why.
+// refusal returns the error for a verdict that has not allowed a request, and records the reason for the log. Only IAM
+// users get that reason in the response.
 func (c *call) refusal(v access.Verdict) error {
 	if v.Outcome == access.Undecided || v.Err != nil && !hasErrorCode(v.Err, s3err.AccessDenied) {
 		return v.Err
@@ -38,7 +40,8 @@ func (c *call) refusal(v access.Verdict) error {
 	return s3err.AccessDenied.WithReason("policy")
 }
 
-// facts are those of an S3 operation.
+// facts supplies [access.Decide] with what it needs to know about an S3 operation: bucket settings, ACLs and condition
+// keys.
 type facts struct {
 	*authorizer
 	acl func(unallowed string) error
@@ -54,7 +57,9 @@ func (f *facts) Bucket(on effect.Target) (access.Bucket, error) {
 	return f.settingsOf(on.Bucket)
 }
 
-// settingsOf returns the settings of a bucket, which are zero if it does not exist: the operation reports that itself.
+// settingsOf returns the settings of a bucket that affect access. They are zero if the bucket does not exist, which the
+// operation reports itself. The import that is filling the bucket gets them without the bucket policy (see
+// [access.IsImporter]).
 func (a *authorizer) settingsOf(bucket string) (access.Bucket, error) {
 	c := a.call
 	switch have, err := c.container(bucket); {
@@ -79,7 +84,8 @@ func (a *authorizer) rulesFor(bucket string) (*accesspolicy.Policy, error) {
 	return settings.Policy, err
 }
 
-// ACL implements [access.Facts]. With s3_acl, only the bucket's owner has the permission that its policy takes.
+// ACL implements [access.Facts]. With s3_acl it calls every client that passes the ACLs an owner, because only the
+// bucket's owner has the permission that the operations on a bucket policy require.
 func (f *facts) ACL(unallowed string) (owner bool, refusal error) {
 	return f.call.s3ACL || f.call.swiftOwner, f.acl(unallowed)
 }
@@ -92,13 +98,15 @@ func (f *facts) Conditions(e effect.Effect, action string) func(key string) ([]s
 // ObeysAllows implements [access.Facts].
 func (f *facts) ObeysAllows() bool { return true }
 
-// Locked implements [access.Facts]. The operations respect Object Lock.
+// Locked implements [access.Facts]. It is always false, because the S3 operations enforce Object Lock themselves.
 func (f *facts) Locked(effect.Target) (bool, error) { return false, nil }
 
 // Steps implements [access.Facts].
 func (f *facts) Steps() *atomic.Int64 { return f.steps }
 
-// requirePublic returns an error unless Swift's read ACL lets everyone perform an action that no policy has allowed an IAM user.
+// requirePublic is the ACL check for an IAM user whom no policy has allowed an action. Such a user has only the rights of
+// the public, so it returns an error unless the action is GetObject or ListBucket and Swift's read ACL allows it to
+// everyone.
 func (a *authorizer) requirePublic(target resourceRef, action string) error {
 	c := a.call
 	if action != "GetObject" && action != "ListBucket" {

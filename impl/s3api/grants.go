@@ -48,6 +48,7 @@ type aclStore struct {
 	config *bucketConfig
 }
 
+// grantsOf reads the grants of an object or version, or those of the bucket if key is empty.
 func (s *aclStore) grantsOf(bucket, key string, query url.Values) (*grants.List, error) {
 	h, err := s.headForGrants(bucket, key, query)
 	if err != nil {
@@ -56,7 +57,7 @@ func (s *aclStore) grantsOf(bucket, key string, query url.Values) (*grants.List,
 	return s.grantsIn(bucket, key, h)
 }
 
-// headForGrants returns the header of a bucket or an object.
+// headForGrants returns the header of an object or version, or that of the bucket if key is empty.
 func (s *aclStore) headForGrants(bucket, key string, query url.Values) (http.Header, error) {
 	c, target := s.call, resourceRef{bucket, key, query.Get("version-id")}
 	if err := c.checkVersionID(target); err != nil {
@@ -66,7 +67,8 @@ func (s *aclStore) headForGrants(bucket, key string, query url.Values) (http.Hea
 	if key != "" {
 		r.SetQuery(withoutSegments(query))
 	}
-	if key == "" || !isRead(c.client.Method) { // the read of an object may be stale, grants included
+	// Grants must come from a majority, except for a read of an object, whose data may be just as stale.
+	if key == "" || !isRead(c.client.Method) {
 		info.RequireMajority(r)
 	}
 	resp, err := c.readAuthorized(target, r)
@@ -77,7 +79,8 @@ func (s *aclStore) headForGrants(bucket, key string, query url.Values) (http.Hea
 	return resp.Header, nil
 }
 
-// grantsIn returns the grants of a bucket or an object with the header h.
+// grantsIn returns the grants in the header h of a bucket or an object. If the object's bucket has disabled ACLs with
+// BucketOwnerEnforced, only the bucket's owner has access, whatever is stored.
 func (s *aclStore) grantsIn(bucket, key string, h http.Header) (*grants.List, error) {
 	c := s.call
 	if key == "" {
@@ -134,7 +137,8 @@ func (s *aclStore) newBucketGrants() (*grants.List, error) {
 	return list, nil
 }
 
-// resolveNames applies grants.List.Resolve to the ACL of the request. A canned ACL has only ids.
+// resolveNames replaces the display names by which the request's ACL names users with their IDs, as far as the known ACLs
+// have them (see [grants.List.Resolve]). It skips a canned ACL, which has only IDs.
 func (s *aclStore) resolveNames(list *grants.List, known ...*grants.List) {
 	if s.call.header.Get("X-Amz-Acl") == "" {
 		list.Resolve(known...)
@@ -188,6 +192,8 @@ func (s *aclStore) setUploadGrants(r *web.Request) error {
 	return err
 }
 
+// copyUploadGrants copies the ACL and the mark of a private object from the header of an upload to h, the header of the
+// PUT that completes it.
 func copyUploadGrants(h, upload http.Header) {
 	if v := upload.Get(uploadGrants); v != "" {
 		h.Set(objectGrants, v)

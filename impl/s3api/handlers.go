@@ -100,7 +100,8 @@ func newHandlers(c *call) *handlers {
 	return h
 }
 
-// dispatch parses and authorizes the request, and runs its operation.
+// dispatch parses and authorizes the request, and runs its operation. It returns errNotS3 for a request that belongs to
+// the Swift API.
 func (h *handlers) dispatch() (*web.Response, error) {
 	c := h.call
 	inHost := c.hostBucket(c.client.Host)
@@ -161,6 +162,8 @@ func (h *handlers) dispatch() (*web.Response, error) {
 	if err := h.auth.authorize(op); err != nil {
 		return nil, err
 	}
+	// The chunks of a signed body can be verified only with the client's secret, which the auth filter has failed to
+	// supply.
 	if c.body != nil && sig.Content.Signed && !sig.Verified() && c.unsignedAccount == "" && c.client.Proof.Err != nil {
 		return nil, c.proofError() // before the client sends chunks that cannot be verified
 	}
@@ -170,7 +173,8 @@ func (h *handlers) dispatch() (*web.Response, error) {
 	return h.run(op)
 }
 
-// accept makes the call an S3 request with the given signature, for the filters behind s3api too.
+// accept records that the call is an S3 request with the given signature. It sets the flags in the request's Meta that
+// make the later filters follow S3's semantics, and the hook that frees the parts of overwritten objects.
 func (c *call) accept(sig *signature.Signature) {
 	c.sig = sig
 	c.watchManifests(c.client)
@@ -185,7 +189,8 @@ func (c *call) accept(sig *signature.Signature) {
 	}
 }
 
-// checkBody validates the headers that describe the body, before it is read.
+// checkBody validates the headers that describe the body, before it is read. It removes those of CreateMultipartUpload
+// and CompleteMultipartUpload that describe the whole object instead.
 func (h *handlers) checkBody() error {
 	c := h.call
 	if c.client.Method == http.MethodPost && c.query.Has("uploads") {
@@ -198,6 +203,7 @@ func (h *handlers) checkBody() error {
 		}
 	}
 	framing := c.header.Get("Content-Length") + c.header.Get("Transfer-Encoding")
+	// The PUT of an object must declare its length or be chunked, unless it is a copy.
 	if c.client.Method == http.MethodPut && c.key != "" && c.client.ContentLength == 0 && framing == "" && c.header.Get(copySource) == "" {
 		return s3err.MissingContentLength.New()
 	}

@@ -26,7 +26,8 @@ const (
 	largeObject     = "X-Static-Large-Object"
 )
 
-// checkHeader rejects invalid values of headers before the operation runs.
+// checkHeader rejects invalid values of headers before the operation runs. It also parses x-amz-copy-source into
+// c.source.
 func (c *call) checkHeader() error {
 	h := c.header
 	if err := checkStorageClass(h.Get(storageClassHeader)); err != nil {
@@ -86,7 +87,8 @@ func (c *call) setObjectHeaders(r *web.Request) {
 
 // setUserMetadata copies the client's x-amz-meta-* headers to the write r.
 func (c *call) setUserMetadata(r *web.Request) {
-	// Swift treats "a_b" and "a-b" as the same name; S3 does not.
+	// Swift treats "a_b" and "a-b" as the same name; S3 does not. So the names are taken as the client has sent them, and
+	// "_" is stored as "=5F".
 	sent := c.client.Sent
 	if sent == nil {
 		sent = c.header

@@ -28,6 +28,8 @@ func (c *call) serveQueryProtocol() *web.Response {
 	return service.Serve(c.ctx, c.client, caller, params)
 }
 
+// readQueryProtocol parses the parameters of a request to IAM or STS, and authenticates its sender. The [iam.Caller] is
+// nil for an unsigned request, and for AssumeRoleWithWebIdentity, which has a token instead of a signature.
 func (c *call) readQueryProtocol() (*iam.Caller, url.Values, error) {
 	body, err := io.ReadAll(io.LimitReader(c.client.Body, maxQueryBody+1))
 	params, parseErr := url.ParseQuery(c.client.RawQuery + "&" + string(body))

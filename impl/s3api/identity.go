@@ -63,6 +63,8 @@ func (u requester) isUser(id string) bool {
 // caller returns the IAM user or session that has signed the request, or nil.
 func (c *call) caller() *iam.Caller { return iam.CallerOf(c.requester().proof) }
 
+// isIAM reports whether an IAM user or session has signed the request, as opposed to a user of an auth filter such as
+// tempauth.
 func (c *call) isIAM() bool { return c.caller() != nil }
 
 // identity returns the client as policies know it. It is unidentified until identify has succeeded.
@@ -89,7 +91,7 @@ func (c *call) resolveIdentity() *access.Identity {
 	return who
 }
 
-// on returns a resource of the client's account as the target of an effect.
+// on converts a bucket, object or version in the client's account to the form in which package access decides about it.
 func (c *call) on(r resourceRef) effect.Target {
 	return effect.Target{Account: c.account(), Bucket: r.bucket, Key: r.key, Version: r.version}
 }

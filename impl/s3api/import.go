@@ -17,7 +17,9 @@ import (
 	"apus/impl/web"
 )
 
-// importHandler serves the extensions of package imports. The versioned_writes filter keeps a bucket closed.
+// importHandler serves the extensions with which "apus import" fills a bucket (package imports), and admits the writes of
+// another cluster's replication. During an import the bucket is closed: the versioned_writes filter refuses all other
+// writes.
 type importHandler struct {
 	call *call
 	auth *authorizer
@@ -29,7 +31,9 @@ const maxImportLead = time.Minute
 // imports reports whether the request claims to be that of an import.
 func (c *call) imports() bool { return c.header[imports.SourceHeader] != nil }
 
-// admitImport checks the headers of an import. It also refuses a client's write to a closed bucket before that has stored any part.
+// admitImport runs before each operation. It checks the headers of an import or of another cluster's replication, and
+// records in the request's Meta that it is one. It also refuses an ordinary client's multipart request to a bucket that
+// is closed for an import, so that the client stores no parts.
 func (h *importHandler) admitImport(op operation) error {
 	c, source := h.call, h.call.header.Get(imports.SourceHeader)
 	switch {
@@ -62,7 +66,8 @@ func (h *importHandler) admitImport(op operation) error {
 	return h.parseWrite(op)
 }
 
-// admitReplica checks the headers of a write by another cluster's replication.
+// admitReplica checks that the client may write a replica from another cluster, and that the bucket can take it. It then
+// sets Meta.Replica and calls parseWrite.
 func (h *importHandler) admitReplica(op operation) error {
 	c := h.call
 	if !h.mayImport() {
@@ -85,7 +90,9 @@ func (h *importHandler) admitReplica(op operation) error {
 	return cmp.Or(c.checkHistories(), h.parseWrite(op))
 }
 
-// mayImport reports whether more than an ACL has allowed the operation, whose effects include importAction.
+// mayImport reports whether the client may import or write replicas. That takes the account's owner, or a policy that
+// allows importAction. An ACL does not suffice. For clients other than IAM users, byPolicy shows that a policy does,
+// because the authorizer has counted importAction among the operation's effects.
 func (h *importHandler) mayImport() bool {
 	if c := h.call; c.isIAM() {
 		return h.auth.policiesAllow(importAction, c.policyTarget(importAction)) || h.auth.newBucket && c.trusted
@@ -93,6 +100,9 @@ func (h *importHandler) mayImport() bool {
 	return h.call.swiftOwner || h.auth.byPolicy
 }
 
+// parseWrite validates the headers with which an import or a replica keeps the ETag and the timestamp of its original. If
+// there is a timestamp, it sets c.importedAt, which the write of the key then has instead of the current time (see
+// backdate).
 func (h *importHandler) parseWrite(op operation) error {
 	c := h.call
 	if etag, ok := c.header[imports.ETagHeader]; ok && !imports.IsETag(etag[0]) {
@@ -104,34 +114,41 @@ func (h *importHandler) parseWrite(op operation) error {
 	}
 	at, ok := swift.ParseInternal([]byte(text))
 	switch {
+	// The timestamp must be nonzero and have no offset, and is valid only with the actions PutObject and DeleteObject.
 	case !ok || at.Offset() != 0 || at.IsZero() || op.action != "PutObject" && op.action != "DeleteObject":
 		return s3err.Argument(imports.TimestampHeader, text, "A timestamp has the form 1767225600.00001, and belongs to a new version.")
 	case at.Time().After(c.clock.Now().Add(maxImportLead)):
 		return s3err.Argument(imports.TimestampHeader, text, "The write is dated %s, which is in the future. Correct the clock of the source or of this cluster.", at.ISO())
+	// The timestamp becomes the ID of the new version or delete marker, so it stays as it is.
 	case c.isVersioned():
 		c.importedAt = at
+	// The tombstone also records the present time, from which storage nodes count reclaim_age.
 	case c.client.Method == http.MethodDelete:
 		c.importedAt = at.BackdatedAt(c.clock.Now())
-	default: // a repeated write may store other bytes
+	// A repeated write may store other bytes. A random offset keeps the two from having the same timestamp.
+	default:
 		c.importedAt = at.WithNonce(rand.Uint64())
 	}
 	return nil
 }
 
-// backdate gives the sub-request that writes the key the timestamp of an import, and reports whether it has.
+// backdate sets X-Timestamp to c.importedAt if r is the PUT or DELETE of the request's key. It reports whether r is such
+// a write with an imported timestamp.
 func (c *call) backdate(r *web.Request, path swift.Path) bool {
 	writesKey := path.Container == c.bucket && path.Object == c.key && (r.Method == http.MethodPut || r.Method == http.MethodDelete)
 	if c.importedAt.IsZero() || c.key == "" || !writesKey {
 		return false
 	}
-	r.Header.Set("X-Timestamp", cmp.Or(r.Header.Get("X-Timestamp"), c.importedAt.Internal())) // a completion has that of its record
+	// CompleteMultipartUpload has already set the timestamp that is in the upload's record.
+	r.Header.Set("X-Timestamp", cmp.Or(r.Header.Get("X-Timestamp"), c.importedAt.Internal()))
 	return true
 }
 
 // importedETag returns the ETag that an import has chosen for a multipart object, or "".
 func (c *call) importedETag() string { return c.header.Get(imports.ETagHeader) }
 
-// closeForImport makes the PUT r create a closed bucket, if the request is that of an import.
+// closeForImport serves the CreateBucket of an import. It makes the container PUT r create the bucket closed, so that
+// only this import can write to it. It does nothing for other requests.
 func (c *call) closeForImport(r *web.Request) error {
 	if !c.imports() {
 		return nil
@@ -151,6 +168,8 @@ func (c *call) closeForImport(r *web.Request) error {
 	return nil
 }
 
+// getImport serves GET ?apus-import. For a bucket it returns the state of the import, and for a key the time of its last
+// write or deletion.
 func (h *importHandler) getImport() (*web.Response, error) {
 	c := h.call
 	bucket, err := c.container(c.bucket)
@@ -174,7 +193,7 @@ func (h *importHandler) getImport() (*web.Response, error) {
 	return xmlResponse(imports.Key{LastWrite: backendTimestamp(resp.Header)})
 }
 
-// endImport opens the bucket.
+// endImport serves DELETE ?apus-import, which opens the bucket to clients for good. Repeating it succeeds.
 func (h *importHandler) endImport() (*web.Response, error) {
 	c := h.call
 	bucket, err := c.container(c.bucket)

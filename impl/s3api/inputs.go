@@ -24,7 +24,8 @@ func (c *call) checkInputs(op *apiOperation, subresource string) error {
 	return cmp.Or(c.checkParams(op, subresource), c.checkHeaders(op))
 }
 
-// checkHeaders returns the error for the first refused header in the alphabet.
+// checkHeaders returns an error if op refuses any of the request's headers. Of several, it reports the one whose name
+// sorts first, so that the error does not depend on the order of the map.
 func (c *call) checkHeaders(op *apiOperation) (err error) {
 	first := ""
 	for name, values := range c.header {
@@ -43,6 +44,7 @@ func isInstruction(name string) bool {
 	return strings.HasPrefix(name, "X-Amz-") || strings.HasPrefix(name, "If-") || name == "Range" || name == "Content-Range"
 }
 
+// checkHeader returns NotImplemented unless op accepts the header, and headerValues allows its value.
 func (op *apiOperation) checkHeader(method, name, value string) error {
 	if value == "" { // it asks for nothing
 		return nil
@@ -109,7 +111,8 @@ func whyUnsupported(name string) string {
 	return ""
 }
 
-// checkParams returns the error for the first refused parameter in the alphabet.
+// checkParams returns an error if op refuses any of the request's parameters. Of several, it reports the one whose name
+// sorts first.
 func (c *call) checkParams(op *apiOperation, subresource string) error {
 	first := ""
 	for name, values := range c.query {
@@ -152,10 +155,13 @@ func (c *call) acceptsParam(op *apiOperation, name, value string) bool {
 	case value != "", !unicode.IsLetter(rune(name[0])):
 		return true
 	}
-	return slices.ContainsFunc(op.params, c.query.Has) // the request is evidently op, and not an unknown operation
+	// An unknown word without a value, such as "?foo", may select an operation that apus does not know. It is accepted
+	// only if another parameter shows that the client means op.
+	return slices.ContainsFunc(op.params, c.query.Has)
 }
 
-// belongsToSignature reports whether a parameter is a part of a presigned URL, or has become a header.
+// belongsToSignature reports whether a parameter is a part of a presigned URL's signature, or stands for a header of the
+// request (see restoreHoistedHeaders).
 func (c *call) belongsToSignature(name, value string) bool {
 	switch {
 	case onlyInURL(strings.ToLower(name), value):

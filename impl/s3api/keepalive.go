@@ -45,9 +45,9 @@ type workResult struct {
 
 var _ io.ReadCloser = (*keepAliveBody)(nil)
 
-// withKeepAlive runs work that may be slow, with a call that is canceled when the client
-// disconnects. After limit the client gets a retryable error and the work continues, so that a
-// retry can find it finished.
+// withKeepAlive runs work that may be slow, with a call that is canceled when the client disconnects. If work takes
+// longer than keepAliveDelay, withKeepAlive returns a 200 whose body is whitespace until the result is known. After limit
+// the client gets a retryable error and the work continues, so that a retry can find it finished.
 func (rs *responder) withKeepAlive(limit time.Duration, work func(*call) (*web.Response, error)) (*web.Response, error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(rs.call.ctx))
 	own := *rs.call
@@ -79,6 +79,7 @@ func (w *keepAliveBody) stop() {
 	w.cancel()
 }
 
+// run calls work, and sends its result or its panic to w.result.
 func (w *keepAliveBody) run(c *call, work func(*call) (*web.Response, error)) {
 	var e workResult
 	defer func() {

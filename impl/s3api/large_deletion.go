@@ -64,14 +64,15 @@ func trackParts(c *call, key string, version url.Values) (release func(), err er
 	}, nil
 }
 
-// reader returns a call that may read the object: the right to delete does not include that.
+// reader returns a trusted copy of the call, for reading the object that is to be deleted. A client that may delete an
+// object need not have the right to read it.
 func (d *largeDeletion) reader() *call {
 	own := *d.call
 	own.key, own.trusted = d.key, true
 	return &own
 }
 
-// head returns the header of the object or version; nil if it does not exist or is no large object.
+// head returns the header of the object or version, or nil if it does not exist or is not a static large object.
 func (d *largeDeletion) head(majority bool) (http.Header, error) {
 	query := url.Values{"symlink": {"get"}}
 	maps.Copy(query, d.version)
@@ -91,7 +92,9 @@ func (d *largeDeletion) head(majority bool) (http.Header, error) {
 	return resp.Header, nil
 }
 
-// prepare reports whether the deletion removes a large object, and determines its segments.
+// prepare reports whether the deletion removes a static large object. It does not if versioning keeps the object as a
+// version. prepare records the object's header in d, with the multipart upload or the other segments of which it
+// consists.
 func (d *largeDeletion) prepare() (large bool, err error) {
 	if !d.call.allowMultipart {
 		return false, nil
@@ -158,6 +161,9 @@ func (d *largeDeletion) gone() (gone, large bool, err error) {
 	return err == nil && (now == nil || web.BareETag(now.Get("X-Manifest-Etag")) != d.manifestETag()), now != nil, err
 }
 
+// release runs after the DELETE, and frees the segments and parts if the manifest is really gone. It deletes a Swift
+// client's segments itself. Parts are queued for the collector, the daemon that deletes unused parts. In an eventually
+// consistent policy, release deletes them itself if no collector is running.
 func (d *largeDeletion) release() error {
 	gone, large, err := d.gone()
 	if !gone {
@@ -190,7 +196,9 @@ func (d *largeDeletion) release() error {
 	if err != nil || !record.Closed() {
 		return err
 	}
-	if d.strong { // its expirers are not Python's, and downloads in progress need the grace period
+	// A cluster with a strong policy has apus's expirers, which run the collector. Its grace period lets downloads in
+	// progress finish.
+	if d.strong {
 		return nil
 	}
 	if running, err := store.HasCollector(d.call.ctx); running || err != nil {
@@ -200,8 +208,8 @@ func (d *largeDeletion) release() error {
 	return err
 }
 
-// deleteForeign deletes the segments of a large object that was written through the Swift API,
-// as Swift's s3api does, unless a version has the same manifest, or an archive of legacy versioning may have it.
+// deleteForeign deletes the segments of a large object that was written through the Swift API, as Swift's s3api does. It
+// keeps them if a version has the same manifest, whose ETag is etag, or if an archive of legacy versioning may have it.
 func (d *largeDeletion) deleteForeign(etag string) error {
 	bucket, err := d.call.container(d.call.bucket)
 	if err != nil || bucket.HasArchive() {
@@ -231,6 +239,8 @@ func (d *largeDeletion) deleteSegments(segments []manifestPart, depth int) (firs
 	return first
 }
 
+// deleteSegment deletes one segment, unless it is a part of a multipart upload. If the segment is itself a static large
+// object, it first deletes the segments of that object, down to depth levels.
 func (d *largeDeletion) deleteSegment(p manifestPart, depth int) error {
 	path := multipart.SegmentPath(d.call.account(), p.Path)
 	if _, isPart := d.uploadOf(p); isPart || !path.IsObject() {

@@ -35,7 +35,8 @@ func (d dateRounding) toSwift(h http.Header) {
 	shiftDates(h, d.offset(), "If-Modified-Since", "If-Unmodified-Since", "If-Range")
 }
 
-// xmlTime converts the time of a listing row. The result equals Last-Modified.
+// xmlTime converts the time of a listing row to the format of S3's documents. It rounds to whole seconds, so that the
+// result equals the object's Last-Modified.
 func (d dateRounding) xmlTime(iso string) string {
 	t, err := time.Parse(listingTimeLayout, iso)
 	if err != nil {

@@ -81,7 +81,8 @@ func (h *lifecycleHandler) putBucketLifecycle() (*web.Response, error) {
 	if _, err := h.call.container(h.call.bucket); err != nil {
 		return nil, err
 	}
-	// Rules must not become visible without their entry. An expirer of an earlier release that sees no rules yet drops it again.
+	// Register the bucket first, or the rules could take effect without any expirer knowing of them. It is registered
+	// again below, because an expirer of an earlier release drops the entry if it sees no rules yet.
 	if err := h.register(); err != nil {
 		return nil, err
 	}

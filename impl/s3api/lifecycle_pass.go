@@ -30,8 +30,8 @@ import (
 
 // lifecyclePass applies the lifecycle rules of a bucket once.
 type lifecyclePass struct {
-	// unmarked holds, in order, the keys whose current version did not get lastCurrentHeader. If one expired,
-	// its version would count as noncurrent since the creation of the next.
+	// unmarked holds, in order, the keys whose current version did not get lastCurrentHeader. The pass must not expire
+	// such a version, which would then count as noncurrent since the creation of a newer one, and be deleted early.
 	unmarked []string
 
 	call    *call
@@ -72,6 +72,7 @@ func (f *filter) serveLifecyclePass(ctx context.Context, req *web.Request, path 
 	return web.Text(http.StatusOK, string(text), "application/json")
 }
 
+// run applies the rules to noncurrent versions, then to current objects, and then to incomplete multipart uploads.
 func (p *lifecyclePass) run() error {
 	if err := p.readRules(); err != nil {
 		return err
@@ -132,7 +133,8 @@ var errNoKeys = errors.New("the bucket has versions that cannot be decrypted; ad
 // errClockJumped ends a pass, because the clock decides when locks end and dates the tombstones.
 var errClockJumped = errors.New("the clock has jumped ahead during the pass; the next one verifies it")
 
-// walk is like eachRow, but rereads the rules whenever they are older than maxRulesAge.
+// walk is like eachRow, but rereads the rules whenever they are older than maxRulesAge. It ends the pass if the clock has
+// jumped ahead by over a minute, or if a versioned bucket has a row that cannot be decrypted.
 func (p *lifecyclePass) walk(container string, query map[string]string, do func(listingRow) error) error {
 	return p.call.eachRow(container, query, func(row listingRow) error {
 		if p.call.clock.Now().Round(0).Sub(p.now) > p.elapsed.Elapsed()+time.Minute { // Round drops the monotonic reading
@@ -150,8 +152,8 @@ func (p *lifecyclePass) walk(container string, query map[string]string, do func(
 	})
 }
 
-// count records the outcome of one deletion. A failure is retried in the next pass; only
-// cancellation returns an error.
+// count records the outcome of one deletion: it increments n for a success, and logs a failure, which the next pass
+// retries. It returns an error only if the pass has been canceled.
 func (p *lifecyclePass) count(n *int, err error) error {
 	switch {
 	case p.call.ctx.Err() != nil:
@@ -193,8 +195,9 @@ func (p *lifecyclePass) tagsOf(key string, query url.Values) (tags.List, error) 
 	return tags.Decode(chunks.Join(resp.Header, objectTags)), nil
 }
 
-// expire rereads an object and deletes it if the rules still apply. The deletion supersedes no write in progress: it depends on
-// the position of the key's record, or else has an older timestamp.
+// expire rereads an object and deletes it if the rules still apply. The deletion must not supersede a client's write that
+// is in progress. If the key has a record, the deletion is therefore conditional on the record's position (see pin).
+// Otherwise it gets a timestamp that is older than that of any such write.
 func (p *lifecyclePass) expire(key string) (gone bool, err error) {
 	begun := p.call.now()
 	h, byTags, err := p.readIfDue(key)
@@ -260,8 +263,8 @@ func postedRecently(h http.Header, now time.Time) bool {
 	return err == nil && posted.Sub(data.Time()) > time.Second && now.Sub(posted) < maxWriteDuration
 }
 
-// ruleSize returns the size for lifecycle rules of the object with header h. A pass sees only the manifest of a
-// dynamic large object.
+// ruleSize returns the size that lifecycle rules compare for the object with header h. That is -1, for unknown, if it is
+// a dynamic large object, because a pass sees only its manifest.
 func ruleSize(h http.Header, size int64) int64 {
 	if h.Get("X-Object-Manifest") != "" {
 		return -1
@@ -276,8 +279,8 @@ func (p *lifecyclePass) ignoreMissing(err error) error {
 	return err
 }
 
-// abortUploads aborts the multipart uploads that were not completed in time. Swift clients may keep
-// segments in the same container, whose names resemble those of markers.
+// abortUploads aborts the multipart uploads that were not completed in time. It checks the form of each upload ID,
+// because Swift clients may keep segments in the same container, whose names resemble those of upload markers.
 func (p *lifecyclePass) abortUploads() error {
 	for _, container := range p.uploads.partContainers() {
 		err := p.walk(container, nil, func(row listingRow) error {

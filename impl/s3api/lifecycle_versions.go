@@ -26,14 +26,17 @@ import (
 // stale: they may have been deleted, making the old version current again. The pass therefore
 // checks the newer versions directly before it relies on them.
 
-// pin is the position of a key's record before the pass has checked any of its versions. The pass's writes to the key depend on
-// it, and so fail if a client has written since. The position is nil unless the policy is strong.
+// pin protects a client's write from a concurrent lifecycle pass. In a strong policy, each versioned key has a record
+// that orders its writes, and the record's position changes with every write. pin holds the position from before the pass
+// has checked any version of the key. The pass sends it with its own writes, which therefore get 412 if a client has
+// written since. The position is nil unless the policy is strong.
 type pin struct {
 	key      string
 	position []string
 }
 
-// pin reads the position of a key's record, unless it is known.
+// pin reads the position of a key's record into p.pinned. It does nothing if the key is already pinned, or if the policy
+// is not strong.
 func (p *lifecyclePass) pin(key string) error {
 	if p.pinned.key == key || !p.call.isStrong() {
 		return nil
@@ -50,21 +53,24 @@ func (p *lifecyclePass) pin(key string) error {
 	return nil
 }
 
-// depend makes a write to a key depend on the pin.
+// depend adds the pinned position to the write r, so that r gets 412 if a client has written to the key since it was
+// pinned.
 func (p *pin) depend(key string, r *web.Request) {
 	if p.key == key && p.position != nil {
 		r.Header[versioning.PositionHeader] = p.position
 	}
 }
 
-// advance follows the pass's own write to a key.
+// advance takes the new position from the response to the pass's own write, which would otherwise make its next write
+// fail.
 func (p *pin) advance(key string, resp *web.Response) {
 	if position, ok := resp.Header[versioning.PositionHeader]; ok && p.key == key {
 		p.position = position
 	}
 }
 
-// removeVersion deletes a version, unless a client has written to its key since it was pinned.
+// removeVersion deletes a version, unless it still has to be replicated. It returns PreconditionFailed if a client has
+// written to the key since it was pinned or, with onlyNoncurrent, if the version is the current one.
 func (p *lifecyclePass) removeVersion(key, id string, onlyNoncurrent bool) error {
 	if err := p.call.requireReplicated(key, id); err != nil {
 		return err
@@ -95,8 +101,9 @@ type keyHistory struct {
 	plain swift.Timestamp
 }
 
-// advance moves past a row. A row that the pass has removed can no longer be checked, and may have been
-// stale, so it neither makes the next one noncurrent for longer nor counts as a newer version.
+// advance moves the scan past the row of a version. If the pass has removed that version, it can no longer check that the
+// row was not stale. Such a row therefore does not count as a newer version, and it can only postpone the time from which
+// the next version counts as noncurrent.
 func (h *keyHistory) advance(id string, created time.Time, removed bool) {
 	h.rows++
 	if !removed {
@@ -126,8 +133,10 @@ func (p *lifecyclePass) expireVersions() error {
 	return p.expireDeleteMarker(&h)
 }
 
-// lastCurrentHeader is the last time at which a pass has seen a version current although a newer one exists. A
-// restore through the Swift API has that effect, and so has a write that fails before it updates the link.
+// lastCurrentHeader holds the last time at which a pass has seen that a version is current although a newer one exists. A
+// restore through the Swift API causes that, and so does a write that fails before it updates the key's link to its
+// current version. A version normally counts as noncurrent since the creation of the next newer one. Without this header,
+// such a version could therefore expire as soon as it is overwritten.
 const lastCurrentHeader = metaupdate.LifecyclePrefix + "Last-Current"
 
 // expiryTest reports whether a noncurrent version with a header and a size has expired.
@@ -135,7 +144,9 @@ type expiryTest func(version http.Header, size int64) (bool, error)
 
 var errUnreadableVersion = errors.New("the version is listed, but cannot be read")
 
-// expireVersion deletes a noncurrent version if it has expired. A row whose version is not found may count as removed.
+// expireVersion handles one row of the version listing. It deletes the row's version if that is noncurrent and has
+// expired, and sets lastCurrentHeader on it if it is current although it is not the newest. removed can also be true for
+// a version that is listed but not found.
 func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bool, err error) {
 	id := versionID(row.StoredID) // "null" could name a newer write by now
 	query := url.Values{"version-id": {id}}
@@ -156,12 +167,14 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bo
 	}
 	var gone bool
 	switch {
+	// The newest version never expires here, and no other does once the listing has proved stale.
 	case h.rows == 0 || h.stale && !row.IsLatest:
 	case !row.IsLatest:
 		gone, err = expired(nil, row.Bytes)     // as far as the listing tells
 		if hasErrorCode(err, s3err.NoSuchKey) { // its tags were needed
 			err = errUnreadableVersion
 		}
+	// The version is current although a newer one is listed.
 	case row.ContentType != archive.DeleteMarker:
 		if err = p.markVersion(row.Name, id, lastCurrentHeader); err != nil {
 			p.unmarked = append(p.unmarked, row.Name)
@@ -173,6 +186,7 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bo
 	if errors.Is(err, errUnreadableVersion) { // older versions must not wait for it
 		return true, nil
 	}
+	// The version stays, and older ones may expire because it exists. stillNoncurrent will then check that it does.
 	if !gone && h.retained <= p.rules.MaxNewerVersions() {
 		h.unverified = append(h.unverified, id)
 	}
@@ -190,8 +204,13 @@ func (p *lifecyclePass) expireVersion(h *keyHistory, row listingRow) (removed bo
 	return err == nil, p.count(&p.result.Versions, err)
 }
 
-// markPlainObject sets lastCurrentHeader on a current object outside the versions container if the version
-// that is listed next is newer. That version will precede the object once it is archived.
+// markPlainObject serves a key whose current version is a plain object: a null version that is stored in the bucket
+// itself, and not in the versions container. The listing shows that object first, even if a failed write has left a newer
+// version. Once the object is overwritten, it is listed after that version, and would count as noncurrent since that
+// version's creation.
+//
+// To keep it from expiring early, markPlainObject sets lastCurrentHeader on the object. It does so if next, the ID in the
+// row that the scan has reached, is the key's second row and is newer than the object.
 func (p *lifecyclePass) markPlainObject(h *keyHistory, next string) error {
 	at, err := swift.ParseTimestamp(next)
 	if err != nil || h.rows != 1 || h.newest.StoredID != "" || !at.Time().After(rowTime(&h.newest, p.now)) {
@@ -204,8 +223,9 @@ func (p *lifecyclePass) markPlainObject(h *keyHistory, next string) error {
 	return nil
 }
 
-// stillNoncurrent reports whether the newer versions still exist, and version id is not the
-// current one and has not been for long enough.
+// stillNoncurrent confirms, by reading the versions themselves, what the listing has suggested: that version id has
+// expired. It reports whether the newer versions still exist, the version's own header shows that it has expired, and it
+// is not the current one. It sets h.stale if the listing proves out of date, and may mark the version (see markExpiring).
 func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired expiryTest) (bool, error) {
 	if err := p.pin(h.key); err != nil {
 		return false, err
@@ -220,6 +240,7 @@ func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired expiry
 			h.stale = true
 			return false, p.ignoreMissing(err)
 		}
+		// A newest row without a stored ID is a plain object (see markPlainObject), and is the first to be checked.
 		if err == nil && h.newest.StoredID == "" && h.plain.IsZero() {
 			h.plain = metaupdate.DataTimestamp(newer.Header)
 		}
@@ -229,7 +250,9 @@ func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired expiry
 			return false, nil
 		}
 	}
-	// An overwrite through the Swift API first copies the current object. A rewrite has added a tick to its timestamp.
+	// Keep a version that is not older than the current plain object. It may be the copy of that object, which an
+	// overwrite through the Swift API makes first. The comparison allows for one tick (10 µs), because a rewrite of the
+	// object with other sysmeta adds a tick to its timestamp, but keeps its version ID.
 	if at, _ := swift.ParseTimestamp(id); !h.plain.IsZero() && at.Ticks() >= h.plain.Ticks()-1 {
 		return false, nil
 	}
@@ -244,8 +267,9 @@ func (p *lifecyclePass) stillNoncurrent(h *keyHistory, id string, expired expiry
 	return !h.stale, err
 }
 
-// markExpiring keeps the Swift API from making a version current while the pass deletes it. It reports false
-// instead if the version's header shows that it has not expired.
+// markExpiring reports whether a version may be deleted, judging by its own header instead of its row. It returns
+// AccessDenied if the version is locked. Before it reports true, it sets [versioning.ExpiringHeader] where that is needed
+// to keep a restore through the Swift API from making the version current while the pass deletes it.
 func (p *lifecyclePass) markExpiring(key, id string, expired expiryTest) (bool, error) {
 	head, err := p.call.headVersion(key, url.Values{"version-id": {id}, "symlink": {"get"}})
 	switch {
@@ -271,7 +295,8 @@ func (p *lifecyclePass) markExpiring(key, id string, expired expiryTest) (bool, 
 	return true, p.markVersion(key, id, versioning.ExpiringHeader)
 }
 
-// markVersion sets a header of a version to the current time.
+// markVersion sets a header of a version to the current time, and keeps its other metadata. A missing version is no
+// error.
 func (p *lifecyclePass) markVersion(key, id, header string) error {
 	post := p.call.request(http.MethodPost, p.call.bucket, key)
 	if at, err := swift.ParseTimestamp(id); err == nil { // otherwise it is not in the versions container
@@ -289,7 +314,8 @@ func (p *lifecyclePass) markVersion(key, id, header string) error {
 	return nil
 }
 
-// expireDeleteMarker deletes a delete marker that is the only version of its key.
+// expireDeleteMarker runs after the last row of a key. If that row was the only one and is a delete marker, it deletes
+// the marker when the rules say so.
 func (p *lifecyclePass) expireDeleteMarker(h *keyHistory) error {
 	if h.rows != 1 || h.newest.ContentType != archive.DeleteMarker || !p.rules.MarkerExpired(h.key, rowTime(&h.newest, p.now), p.now) {
 		return nil

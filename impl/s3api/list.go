@@ -78,7 +78,8 @@ func (c *call) wantsURLEncoding() (bool, error) {
 	return given, nil
 }
 
-// fetch requests one row more than the page holds, to detect truncation.
+// fetch lists the bucket, and sets p.rows and p.truncated. It requests one row more than the page holds, to detect
+// truncation.
 func (h *listingHandler) fetch(p *page) error {
 	c := h.call
 	limit := min(p.maxKeys, c.maxListing, int64(c.limits.ContainerListingLimit)-1)
@@ -161,6 +162,7 @@ type content struct {
 	StorageClass string `xml:"StorageClass"`
 }
 
+// contents returns the Contents elements for the rows of the page that are not common prefixes.
 func (h *listingHandler) contents(p *page, withOwner bool) (out []content) {
 	for i := range p.rows {
 		row := &p.rows[i]
@@ -339,6 +341,7 @@ func versionID(id string) string {
 	return id
 }
 
+// versions returns the Version and DeleteMarker elements for the rows of the page that are not common prefixes.
 func (h *listingHandler) versions(p *page) (out []version) {
 	versioned := h.call.supportsVersioning()
 	for i := range p.rows {

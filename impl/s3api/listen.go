@@ -67,7 +67,8 @@ func (h *notificationHandler) checkListener() error {
 	return nil
 }
 
-// eventStream is the body of the response. It ends when the client would no longer be allowed to begin it, and when the proxy stops.
+// eventStream is the body of the response to ListenBucketNotification. It ends when the client has lost the right to
+// listen, and when the proxy stops.
 type eventStream struct {
 	call       *call
 	listener   *notify.Listener
@@ -78,6 +79,8 @@ type eventStream struct {
 	pending    []byte
 }
 
+// Read waits for the next event or ping. Before it returns one, it authorizes the client again if the last check is older
+// than [iam.MaxAge].
 func (s *eventStream) Read(p []byte) (int, error) {
 	if len(s.pending) == 0 {
 		if s.pending = s.next(); s.pending == nil || s.authorized.Elapsed() > iam.MaxAge && s.authorizeAgain() != nil {

@@ -65,7 +65,8 @@ func withEtags(text []byte) []byte {
 	return out
 }
 
-// cutEtag removes the s3_etag parameter from a hash.
+// cutEtag removes the s3_etag parameter from the hash of a listing row. For "abc; s3_etag=def-2" it returns "abc" and
+// "def-2".
 func cutEtag(hash string) (rest, etag string, ok bool) {
 	parts := strings.Split(hash, ";")
 	rest = parts[0]

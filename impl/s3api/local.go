@@ -46,10 +46,13 @@ func (l localReader) RoundTrip(req *http.Request) (*http.Response, error) {
 	return out, nil
 }
 
-// replicationScope confines replication to what belongs to its bucket, because the destination has other readers. The segments of a
-// large object that the account's owner has made may also be in the bucket, or in the container that Swift's clients use for them.
+// replicationScope confines the reads of replication to the object that is being replicated. Otherwise a symlink or a
+// manifest could copy other data to the destination, which has other readers. There is one exception: if the account's
+// owner has made a large object, its segments may be anywhere in the bucket, or in "bucket_segments", where Swift's
+// clients put them.
 type replicationScope struct{ auth *authorizer }
 
+// authorizerFor implements subrequestAuthorizer. It refuses every write, and every read beyond that scope.
 func (s replicationScope) authorizerFor(c *call) web.Authorizer {
 	return func(_ context.Context, req *web.Request) *web.Response {
 		_, path, _ := req.Swift()
