@@ -30,9 +30,9 @@ type metadataUpdater struct {
 	versions *versioningHandler
 }
 
-// update replaces the metadata that begins with prefix, on the requested object or version,
-// and returns the version's ID. fill sets the new headers on the POST, given the object's
-// header.
+// update replaces the metadata that begins with prefix, on the requested object or version, and returns the version's ID.
+// It reads the object with a HEAD and then sends a POST, and starts again if the object is overwritten in between. In each
+// attempt, fill sets the new headers on the POST, given the object's header.
 func (m *metadataUpdater) update(prefix string, fill func(post, object http.Header) error) (version string, err error) {
 	query := url.Values{}
 	if err := m.versions.addVersionID(query); err != nil {
@@ -47,7 +47,8 @@ func (m *metadataUpdater) update(prefix string, fill func(post, object http.Head
 	return "", s3err.ServiceUnavailable.WithReason("overwritten")
 }
 
-// updateOnce returns PreconditionFailed if the object is overwritten or deleted between its HEAD and its POST.
+// updateOnce is one attempt of update. It returns PreconditionFailed if the object is overwritten or deleted between the
+// HEAD and the POST.
 func (m *metadataUpdater) updateOnce(query url.Values, prefix string, fill func(post, object http.Header) error) (string, error) {
 	c := m.call
 	bucket, err := c.container(c.bucket)
@@ -67,8 +68,10 @@ func (m *metadataUpdater) updateOnce(query url.Values, prefix string, fill func(
 		return "", s3err.NotImplemented.WithMessage("This operation is not supported on a symbolic link.")
 	}
 	post := c.request(http.MethodPost, c.bucket, c.key)
-	// Swift has no POST for a version. Clients who may only write to the bucket reach the current one through its link.
-	// So do all in a strong policy, where the POST then fails if another version has become current.
+	// Swift has no POST with a version-id, so the POST must address the version in the versions container. If the request
+	// names no version, a POST to the key also works, because the key is a link to the current version. The link is used
+	// for clients who may only write to the bucket, and for all clients in a strong policy, where the POST then fails if
+	// another version has become current.
 	direct := (c.swiftOwner || c.trusted) && !c.isStrong()
 	if id, err := swift.ParseTimestamp(versionOf(object)); err == nil && (direct || query.Has("version-id")) {
 		post.SetSwift("v1", versioned.Path(swiftPath(post), bucket.VersionsContainer(), id))

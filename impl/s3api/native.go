@@ -19,7 +19,9 @@ const (
 	mutableMetaKey     = "s3api-keeps"
 )
 
-// serveNative passes on a Swift API request.
+// serveNative passes on a Swift API request, and makes it respect what was set through the S3 API: bucket policies, the
+// public access block, and the tags and locks of objects. The exception is an object-expirer's request to apply lifecycle
+// rules, which this filter serves itself.
 func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Response {
 	req.Gate = f.gateNative
 	if req.Authorize != nil { // set by tempurl, or by an auth filter that precedes s3api
@@ -39,7 +41,8 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 		return f.writeNativeSettings(ctx, req, path)
 	}
 	if ok && path.IsObject() && req.Method == http.MethodPost {
-		// After a failed lookup, that of the proxy app may succeed.
+		// A Swift POST replaces all metadata, so it must be told to keep tags and locks if the bucket may have any. That
+		// includes a bucket that cannot be looked up here, because the proxy app's own lookup may succeed.
 		if have := info.Container(ctx, f.next, req, path.Account, path.Container); have.Sysmeta[mutableMetaKey] != "" || have.Status >= http.StatusInternalServerError {
 			metaupdate.Keep(req.Header, mutableMeta)
 		}
@@ -47,7 +50,8 @@ func (f *filter) serveNative(ctx context.Context, req *web.Request) *web.Respons
 	return f.next.Serve(ctx, req)
 }
 
-// gateNative is the web.Gate of a Swift API request.
+// gateNative is the web.Gate of a Swift API request. It combines the auth filter's decision with bucket policies and
+// Object Lock, and calls prepareNativeWrite for a request that is allowed.
 func (f *filter) gateNative(ctx context.Context, req *web.Request, sender any, authorize web.Authorizer) *web.Response {
 	byEffectiveACL := func(ctx context.Context, req *web.Request) *web.Response {
 		return f.reviewAccess(ctx, req, authorize, direct)
@@ -58,8 +62,12 @@ func (f *filter) gateNative(ctx context.Context, req *web.Request, sender any, a
 	return f.prepareNativeWrite(ctx, req)
 }
 
-// prepareNativeWrite notes a foreign link, and marks the bucket into which a copy brings tags. The gate calls it,
-// because only the PUT that the copy filter sends shows the tags, and that PUT must have been authorized.
+// prepareNativeWrite records two facts about a Swift API write of an object. With s3_acl, it notes whether another user
+// than the account's owner stores a symlink or a manifest (see foreign_links.go). If a copy brings tags into a bucket, it
+// sets mutableMetaSysmeta on that bucket, so that later POSTs keep them. It returns nil, or an error response.
+//
+// The gate calls it, because only the PUT that the copy filter sends shows the tags, and that PUT must have been
+// authorized.
 func (f *filter) prepareNativeWrite(ctx context.Context, req *web.Request) *web.Response {
 	_, path, _ := req.Swift()
 	if !path.IsObject() {

@@ -51,6 +51,8 @@ func (h *notificationHandler) getBucketNotification() (*web.Response, error) {
 	return xmlResponse(notification.Document{Rules: rules})
 }
 
+// putBucketNotification replaces the bucket's notification rules; an empty configuration removes them. The ARN of each
+// rule must name a target, which is a receiver of events that an administrator has registered for the account.
 func (h *notificationHandler) putBucketNotification() (*web.Response, error) {
 	c := h.call
 	if err := c.checkBucket(); err != nil {
@@ -91,7 +93,8 @@ func (h *notificationHandler) putBucketNotification() (*web.Response, error) {
 	return h.config.writeSetting(notify.RulesSysmeta, stored, http.StatusOK)
 }
 
-// checkOverlap refuses a rule that has events in common with another. MinIO allows that for different targets, and Amazon never does.
+// checkOverlap returns an error if one event could match both r and one of the other rules. Amazon never allows that.
+// MinIO does if the targets differ, so two rules with MinIO's ARNs may overlap in that case.
 func checkOverlap(r *notification.Rule, others []notification.Rule) error {
 	for _, other := range others {
 		if mayOverlap := r.IsMinIO() && other.IsMinIO() && r.Target != other.Target; !mayOverlap && r.Overlaps(&other) {
@@ -128,6 +131,8 @@ func parseRules(text []byte) (rules []notification.Rule, err error) {
 	return rules, nil
 }
 
+// parseRule parses a TopicConfiguration, QueueConfiguration or CloudFunctionConfiguration element. The rule's Kind, such
+// as "Queue", is also the name of the child element that holds the ARN. A rule without an ID gets a random one.
 func parseRule(e *document.Element) (r notification.Rule, err error) {
 	r.Kind = strings.TrimSuffix(e.Name, "Configuration")
 	r.ID, r.ARN = cmp.Or(e.TrimmedValue("Id"), rand.Text()), e.TrimmedValue(r.Kind)
@@ -148,6 +153,7 @@ func parseRule(e *document.Element) (r notification.Rule, err error) {
 	return r, checkRule(&r)
 }
 
+// parseFilter sets the prefix and the suffix of r from a Filter element. Each may be given only once.
 func parseFilter(filter *document.Element, r *notification.Rule) error {
 	key := filter.Child("S3Key")
 	if key == nil {
@@ -165,7 +171,9 @@ func parseFilter(filter *document.Element, r *notification.Rule) error {
 	return nil
 }
 
-// checkRule refuses a rule with events that apus never sends. MinIO's clients ask for reads by default, so they may name those beside others.
+// checkRule returns an error if a rule is too large, or names events that apus never sends. MinIO's clients ask for
+// s3:ObjectAccessed events by default, so those are tolerated if the rule also names an event that is sent. That applies
+// to rules with MinIO's ARNs, and to those of ListenBucketNotification, which have no ARN.
 func checkRule(r *notification.Rule) error {
 	if max(len(r.ID), len(r.ARN), len(r.Prefix), len(r.Suffix)) > maxRuleField || len(r.Events) > maxRules {
 		return s3err.InvalidArgument.WithMessage("The ID, ARN, prefix and suffix of a rule can have %d bytes each, and it can have %d events.", maxRuleField, maxRules)
@@ -183,7 +191,8 @@ func checkRule(r *notification.Rule) error {
 	return nil
 }
 
-// nameEvent tells the journaling filter which event a sub-request gives.
+// nameEvent tells the journaling filter which S3 event to record for the sub-request r. The method alone does not show
+// that: a PUT can also be a copy or the completion of a multipart upload, for example.
 func nameEvent(r *web.Request, name notification.Name) {
 	r.Header.Set(swift.BackendEvent, string(name))
 }

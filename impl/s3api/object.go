@@ -43,6 +43,7 @@ func (h *objectHandler) getObject() (*web.Response, error) {
 		return nil, err
 	}
 	resp, err := h.read(part, c.background)
+	// BrokenUpload means that the parts of a large object do not match its manifest. Read it again from a majority.
 	if hasErrorCode(err, s3err.BrokenUpload) { // the manifest may come from a replica that has missed its deletion
 		resp, err = h.read(part, true)
 	}
@@ -69,7 +70,8 @@ func (h *objectHandler) getObject() (*web.Response, error) {
 	return resp, nil
 }
 
-// read sends the sub-request of a GET or HEAD.
+// read sends the sub-request of a GET or HEAD, with the client's version, range and conditions. part is the requested part
+// number, if any. With fromMajority, a majority of the replicas must respond.
 func (h *objectHandler) read(part int64, fromMajority bool) (*web.Response, error) {
 	c := h.call
 	r := c.request(c.client.Method, c.bucket, c.key)
@@ -96,7 +98,9 @@ func (h *objectHandler) read(part int64, fromMajority bool) (*web.Response, erro
 	return c.readAuthorized(c.object(), r)
 }
 
-// useS3Etag makes the conditions of r refer to the ETag that S3 clients see.
+// useS3Etag makes the conditions of r refer to the ETag that S3 clients see (clientEtag), which differs from Swift's for
+// large objects. A multipart object has that ETag in its sysmeta, so Swift is told to compare with the sysmeta. Other
+// large objects are shown as "etag-N", so Swift is given the ETag without that suffix.
 func useS3Etag(r *web.Request) {
 	hasETagCondition := false
 	for _, name := range [...]string{"If-Match", "If-None-Match"} {
@@ -119,8 +123,12 @@ func useS3Etag(r *web.Request) {
 	}
 }
 
-// adjustResponse applies S3's behavior where Swift's differs: a plain object is its own first
-// part, and HEAD supports ranges.
+// adjustResponse changes Swift's response to a GET or HEAD in three cases where S3 responds differently:
+//
+//   - If one condition calls for 304 and another for 412, Swift can respond with 304. S3 responds with 412.
+//   - Swift ignores the part number for an object that is not a static large object. In S3 such an object has a single
+//     part, so partNumber=1 gets 206 with the entire object, and a higher number gets an error.
+//   - Swift ignores Range in a HEAD. S3 responds with the status and the headers of the corresponding GET.
 func (h *objectHandler) adjustResponse(resp *web.Response) error {
 	c := h.call
 	if resp.Status == http.StatusNotModified {
@@ -145,6 +153,7 @@ func (h *objectHandler) adjustResponse(resp *web.Response) error {
 	if c.client.Method != http.MethodHead {
 		return nil
 	}
+	// The client's If-Range must be compared with the ETag and the date as S3 clients see them.
 	shown := http.Header{"Etag": {clientEtag(resp.Header)}, "Last-Modified": resp.Header["Last-Modified"]}
 	c.dates.toClient(shown)
 	if !web.RangeApplies(c.client, shown) {
@@ -160,6 +169,7 @@ func (h *objectHandler) adjustResponse(resp *web.Response) error {
 	return nil
 }
 
+// setPartialContent gives resp the status and headers of a 206 for the range r of an object. It does not cut the body.
 func setPartialContent(resp *web.Response, r web.Range, size int64) {
 	resp.Status = http.StatusPartialContent
 	resp.Header.Set("Content-Range", web.ContentRange(r, size))

@@ -21,7 +21,9 @@ import (
 // therefore stores the object again, under a timestamp that loses to concurrent writes.
 // Object Lock forbids that; see [objectlock.ACLPrefix].
 
-// changeObjectACL changes the sysmeta of an object or version. derive returns the change for an object's header, which may be empty.
+// changeObjectACL changes the ACL of the request's object, or of the version that the query version selects. derive
+// receives the object's current header and returns the sysmeta headers to set, or none if nothing has to change. derive
+// may be called more than once.
 func (h *aclHandler) changeObjectACL(version url.Values, derive func(object http.Header) (http.Header, error)) error {
 	c := h.call
 	bucket, err := c.container(c.bucket)
@@ -61,7 +63,9 @@ func (h *aclHandler) changeObjectACL(version url.Values, derive func(object http
 	return s3err.ServiceUnavailable.WithReason("overwritten")
 }
 
-// changeInPlace is changeObjectACL for a version that may be locked.
+// changeInPlace is changeObjectACL for a version that may be locked, and so cannot be stored again. It stores the new ACL
+// as mutable metadata, which overrides the ACL in the sysmeta. All later changes of that version's ACL must therefore be
+// made in the same way.
 func (h *aclHandler) changeInPlace(derive func(object http.Header) (http.Header, error)) error {
 	_, err := h.metadata.update(objectlock.ACLPrefix, func(post, object http.Header) error {
 		change, err := derive(object)
@@ -71,7 +75,8 @@ func (h *aclHandler) changeInPlace(derive func(object http.Header) (http.Header,
 	return err
 }
 
-// rewrite has the versioning filter store the version with the given header again.
+// rewrite has the versioning filter store a version again, with the same ID and data, and with the sysmeta in change.
+// header is the version's header as it was read. Its data timestamp keeps the rewrite from applying to a newer write.
 func (h *aclHandler) rewrite(header, change http.Header) error {
 	c := h.call
 	r := c.request(web.MethodRewrite, c.bucket, c.key)
@@ -83,8 +88,11 @@ func (h *aclHandler) rewrite(header, change http.Header) error {
 	return c.doDiscard(r)
 }
 
-// copyOntoItself is rewrite for a pipeline without object versioning. A multipart object keeps its parts. The copy
-// filter cannot read the source, because it would give the new grants to an object that has overwritten it.
+// copyOntoItself is rewrite for a pipeline without object versioning: it reads the object and stores it again with the
+// sysmeta in change. Of a large object it copies only the manifest, so a multipart object keeps its parts.
+//
+// It does not leave the read to the copy filter. If the object had been overwritten meanwhile, that filter would give the
+// new grants to the new object.
 func (h *aclHandler) copyOntoItself(change http.Header) error {
 	c := h.call
 	get := c.request(http.MethodGet, c.bucket, c.key)

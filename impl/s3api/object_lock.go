@@ -21,9 +21,9 @@ import (
 	"apus/impl/web"
 )
 
-// A bucket with object lock is always versioned, and is written only through the S3 API (see
-// lock_guard.go). Its multipart upload parts are in a container with an unpredictable name, so
-// that no earlier Swift setting can apply to them.
+// A bucket with object lock is always versioned, and is written only through the S3 API (see access/locks.go). Its
+// multipart upload parts are in a container with an unpredictable name, so that no earlier Swift setting can apply to
+// them.
 const (
 	lockSysmeta  = objectlock.BucketHeader
 	lockKey      = objectlock.BucketKey
@@ -66,6 +66,8 @@ func (h *lockHandler) getObjectLockConfiguration() (*web.Response, error) {
 	return xmlResponse(rule.Configuration())
 }
 
+// putObjectLockConfiguration sets the bucket's default retention, and enables object lock if the bucket does not have it
+// yet. In that case it also chooses a new container for the parts of future multipart uploads; see partsSysmeta.
 func (h *lockHandler) putObjectLockConfiguration() (*web.Response, error) {
 	c := h.call
 	text, err := c.readDocument(maxSettings)
@@ -100,6 +102,7 @@ func (h *lockHandler) putObjectLockConfiguration() (*web.Response, error) {
 	return web.Empty(http.StatusOK), nil
 }
 
+// newPartsSuffix returns a random value for partsSysmeta. The parts container is then "bucket+segments-<UUID>".
 func newPartsSuffix() string { return "-" + uuid.New().String() }
 
 // setBucketLock enables object lock on a new bucket if the client requests it.
@@ -119,8 +122,9 @@ func (h *lockHandler) setBucketLock(r *web.Request) error {
 	return nil
 }
 
-// setObjectLock gives a new object the requested retention and legal hold, or the bucket's
-// default retention.
+// setObjectLock adds to the write r the retention and legal hold that the client requests for a new object. If the client
+// requests no retention, the bucket's default applies. It returns an error if the client requests a lock in a bucket
+// without object lock.
 func (h *lockHandler) setObjectLock(r *web.Request) error {
 	c := h.call
 	mode, until, hold := c.header.Get(lockModeHeader), c.header.Get(lockUntilHeader), c.header.Get(lockHoldHeader)
@@ -224,7 +228,7 @@ func (h *lockHandler) putObjectRetention() (*web.Response, error) {
 	return h.changeLock(retentionMeta, r.Encode())
 }
 
-// lockError returns the S3 error for an object lock denial by the proxy app.
+// lockError returns the S3 error for a request that the proxy app has refused because of object lock.
 func lockError(err error) error {
 	switch {
 	case errors.Is(err, objectlock.ErrDeleting):
@@ -265,8 +269,8 @@ func (h *lockHandler) putObjectLegalHold() (*web.Response, error) {
 	return h.changeLock(holdMeta, status)
 }
 
-// changeLock sets the retention or the legal hold of a version. The proxy app decides whether the version's
-// present lock allows that.
+// changeLock sets the retention or the legal hold of a version: name is retentionMeta or holdMeta. The proxy app decides
+// whether the version's present lock allows the change.
 func (h *lockHandler) changeLock(name, value string) (*web.Response, error) {
 	c := h.call
 	have, err := c.container(c.bucket)
@@ -277,11 +281,13 @@ func (h *lockHandler) changeLock(name, value string) (*web.Response, error) {
 		return nil, s3err.AccessDenied.WithReason("owner")
 	}
 	_, err = h.metadata.update(name, func(post, old http.Header) error {
+		// A lock protects the data of a large object only if its parts are in the bucket's protected parts container.
 		large := config.Truth(old.Get(largeObject)) && old.Get(objectPartsSysmeta) != have.Sysmeta[partsKey]
 		if large || old.Get("X-Object-Manifest") != "" {
 			return s3err.NotImplemented.WithMessage("The parts of this object were stored before the bucket had object lock, and can be deleted. Copy it first.")
 		}
 		post.Set(name, value)
+		// The journaling filter records a POST only if it names an event. Replication needs to learn of this change.
 		post.Set(swift.BackendEvent, string(map[bool]notification.Name{true: replicate.Retention, false: replicate.Hold}[name == retentionMeta]))
 		post.Set(journal.PostVersionHeader, old.Get("X-Object-Version-Id"))
 		return h.auth.bypassGovernance(post, c.object())
@@ -292,7 +298,8 @@ func (h *lockHandler) changeLock(name, value string) (*web.Response, error) {
 	return web.Empty(http.StatusOK), nil
 }
 
-// markAccount makes all proxies check the Swift API requests for the client's account.
+// markAccount records in the account's sysmeta that the account has a bucket with object lock. The mark makes all proxies
+// check the account's Swift API requests against object lock, so it is set before the lock is enabled.
 func (h *lockHandler) markAccount() error {
 	c := h.call
 	if c.unsignedAccount != "" {

@@ -29,6 +29,8 @@ type operation struct {
 	action string
 }
 
+// scope says whether an operation, or the ACL that it needs, belongs to the bucket or to the object. With anyScope, that
+// depends on whether the path has a key.
 type scope int
 
 const (
@@ -159,7 +161,8 @@ var unimplementedParams = []string{
 	"metrics", "renameObject", "requestPayment", "restore", "select", "session", "torrent", "website",
 }
 
-// unimplementedOperation returns the error for an operation that no parameter of its own selects, or nil.
+// unimplementedOperation returns NotImplemented for the unsupported operations that unimplementedParams cannot list,
+// because their parameters are valid in other requests or concern no bucket. It returns nil for all other requests.
 func (c *call) unimplementedOperation() error {
 	namesPart := c.query.Has("uploadId") && c.query.Has("partNumber") || c.query.Has("part") && c.query.Get("part") == ""
 	switch {
@@ -238,7 +241,8 @@ func (c *call) preflightError() *s3err.Error {
 	return s3err.BadRequest.WithMessage("Insufficient information. Origin request header needed.")
 }
 
-// operation determines the requested operation.
+// operation determines the requested operation, and checks that it accepts the request's parameters and headers. For an
+// operation that concerns only buckets, it also clears c.key.
 func (c *call) operation() (operation, error) {
 	if c.client.Method == http.MethodOptions {
 		return operation{}, c.preflightError()

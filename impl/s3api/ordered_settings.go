@@ -17,21 +17,23 @@ import (
 	"apus/impl/web"
 )
 
-// Some settings of a bucket constrain each other: the public access block and the ownership limit the ACLs and the policy, and Object
-// Lock and replication need versioning. In a strong policy, a change of one commits only if none has changed since the request read them, and
-// is otherwise prepared again.
+// Some settings of a bucket constrain each other: the public access block and the ownership limit the ACLs and the policy,
+// and Object Lock and replication need versioning. In a strong policy, a change of one of these settings commits only if
+// none of them has changed since the request read them. Otherwise the change is prepared again.
 
-// interdependent returns the prefixes of the sysmeta keys of these settings.
+// interdependent returns the prefixes of the sysmeta keys of the settings that constrain each other.
 func interdependent() []string {
 	return []string{publicAccessKey, "s3api-ignored-read", "s3api-acl", ownershipKey, access.PolicyKey, lockKey, partsKey, "versions-enabled", replication.ConfigKey}
 }
 
-// maxSettingsAttempts bounds the attempts at a change of settings that others keep preceding.
+// maxSettingsAttempts limits how often a change of settings is attempted while other changes keep committing first.
 const maxSettingsAttempts = 8
 
+// settingsChanged is the Reason of the error for a change that was derived from settings which have since changed.
 const settingsChanged = "settings_changed"
 
-// changesInterdependent reports whether a container PUT or POST with this header changes one of these settings.
+// changesInterdependent reports whether a container PUT or POST with this header changes an ACL, versioning, or another of
+// the interdependent settings.
 func changesInterdependent(h http.Header) bool {
 	for name := range h {
 		key, isSysmeta := strings.CutPrefix(strings.ToLower(name), "x-container-sysmeta-")
@@ -46,7 +48,9 @@ func changesInterdependent(h http.Header) bool {
 	return false
 }
 
-// basisOf returns the value of bucket.SettingsHeader for a change that is derived from the settings of a bucket, or nil if it needs none.
+// basisOf returns the value of bucket.SettingsHeader: a digest of the bucket's interdependent settings, followed by the
+// prefixes of their keys. A write with that header is refused if these settings have changed since they were read. basisOf
+// returns nil unless the bucket is in a strong policy, because only that can enforce the condition.
 func basisOf(req *web.Request, bucket *info.ContainerInfo) []string {
 	if !info.Strong(req, bucket) {
 		return nil
@@ -54,7 +58,8 @@ func basisOf(req *web.Request, bucket *info.ContainerInfo) []string {
 	return append([]string{bucket.Digest(interdependent())}, interdependent()...)
 }
 
-// orderChange makes a sub-request that changes an interdependent setting of the call's bucket depend on those that the call has read.
+// orderChange adds c.basis to a POST that changes an interdependent setting of the call's bucket. The POST then fails if
+// another request has changed one of these settings since the call read them. Other sub-requests stay unchanged.
 func (c *call) orderChange(r *web.Request, path swift.Path) {
 	toBucket := r.Method == http.MethodPost && path.IsContainer() && path.Container == c.bucket
 	if c.basis != nil && toBucket && changesInterdependent(r.Header) {
@@ -62,7 +67,9 @@ func (c *call) orderChange(r *web.Request, path swift.Path) {
 	}
 }
 
-// run runs an operation, and repeats it while the settings from which it has derived its change are out of date.
+// run checks the request's ACL headers and runs the operation. If the operation fails because another request has changed
+// the bucket's interdependent settings meanwhile, run reads the settings again and repeats both steps. It may delay the
+// response to a conditional write that has lost to another writer; see paceRefusal.
 func (h *handlers) run(op operation) (*web.Response, error) {
 	for attempt := 1; ; attempt++ {
 		if h.call.bucket != "" {
@@ -82,7 +89,9 @@ func (h *handlers) run(op operation) (*web.Response, error) {
 	}
 }
 
-// writeNativeSettings passes on a container PUT or POST of the Swift API, and repeats it likewise.
+// writeNativeSettings passes on a container PUT or POST of the Swift API, unless it sets a public ACL that the public
+// access block forbids. In a strong policy, a change of an interdependent setting commits only if those settings are still
+// as they were read here. Otherwise the response has bucket.SettingsHeader, and the request is checked and sent again.
 func (f *filter) writeNativeSettings(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	for attempt := 1; ; attempt++ {
 		if f.policies.HasStrong() && changesInterdependent(req.Header) {

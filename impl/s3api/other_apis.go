@@ -49,6 +49,7 @@ func usesQueryProtocol(req *web.Request) bool {
 	return isForm || req.Query().Has("Action")
 }
 
+// adminError returns a 501 in the JSON format of MinIO's admin API. id is the request ID.
 func adminError(message, id string) *web.Response {
 	text, _ := json.Marshal(map[string]string{"Code": string(s3err.NotImplemented), "Message": message, "RequestId": id}) // strings cannot fail
 	return web.Text(http.StatusNotImplemented, string(text), "application/json")

@@ -78,6 +78,8 @@ func (h *ownershipHandler) deleteBucketOwnershipControls() (*web.Response, error
 	return h.config.writeSetting(ownershipSysmeta, "", http.StatusNoContent)
 }
 
+// checkOwnership returns MalformedXML for an unknown ownership setting, and NotImplemented for one that needs s3_acl while
+// that is off.
 func (h *ownershipHandler) checkOwnership(ownership string) error {
 	switch {
 	case ownership != bucketOwnerEnforced && ownership != bucketOwnerPreferred && ownership != objectWriterOwns:
@@ -88,7 +90,8 @@ func (h *ownershipHandler) checkOwnership(ownership string) error {
 	return nil
 }
 
-// requirePrivateACL returns an error if the bucket's ACL grants anything to other users.
+// requirePrivateACL returns an error if the bucket's ACL grants anything to other users; without s3_acl, if its read ACL
+// is public. As at Amazon, such a bucket cannot be set to BucketOwnerEnforced, which disables ACLs.
 func (h *ownershipHandler) requirePrivateACL() error {
 	foreign := false
 	if h.call.s3ACL {

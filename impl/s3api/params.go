@@ -21,7 +21,8 @@ var nameParams = []string{
 	"prefix", "delimiter", "marker", "start-after", "key-marker", "version-id-marker", "upload-id-marker", "versionId", "uploadId",
 }
 
-// checkNames rejects names and lists that are not properly encoded, or too long to be passed on to storage nodes.
+// checkNames validates the key, the nameParams and the lists of ETags in conditions. It rejects those that are not
+// properly encoded, or too long to be passed on to storage nodes.
 func (c *call) checkNames() error {
 	if err := c.checkKey(c.key); err != nil {
 		return err

@@ -45,7 +45,9 @@ const (
 	s3Writing                 // an S3 operation writes its own key, and inspects the upload for that
 )
 
-// review applies the auth filter's decision to a sub-request of an S3 request.
+// review applies the auth filter's decision to a sub-request of an S3 request. It first determines whether the sub-request
+// serves the operation's own key, and whether for reading or writing, because that selects the ACL for parts (see
+// reviewAccess). If a link has led the sub-request elsewhere, it notes the target; see foreign_links.go.
 func (a *authorizer) review(ctx context.Context, req *web.Request, authorize web.Authorizer) *web.Response {
 	c := a.call
 	use := direct
@@ -60,12 +62,16 @@ func (a *authorizer) review(ctx context.Context, req *web.Request, authorize web
 	return c.reviewAccess(ctx, req, authorize, use)
 }
 
-// reviewAccess applies the auth filter's decision with the effective ACL of a request.
+// reviewAccess calls authorize, the auth filter's decision, with the container ACL that should govern req in place of
+// req.ACL. It returns the denial, or nil. For most containers that is their own ACL, without the public elements if the
+// public access block ignores them. For a parts container it is the ACL of the bucket, so that a part is never more
+// accessible than its object.
 func (f *filter) reviewAccess(ctx context.Context, req *web.Request, authorize web.Authorizer, use partsUse) *web.Response {
 	_, path, _ := req.Swift()
 	bucket, inParts := partsBucket(path.Container)
 	own := req.ACL
 	defer func() { req.ACL = own }()
+	// Other containers are governed by their own ACL, and so is a write to the parts container itself.
 	if !inParts || path.IsContainer() && !isRead(req.Method) {
 		if own != "" && acl.IsPublic(own) {
 			req.ACL = effectiveACL(info.Container(ctx, f.next, req, path.Account, path.Container), own)
@@ -109,7 +115,8 @@ func keepsVersions(bucket *info.ContainerInfo) bool {
 	return bucket.VersionsContainer() != "" || bucket.HasArchive()
 }
 
-// aclForParts returns the ACL of a bucket that governs a request to its parts container.
+// aclForParts returns the ACL of a bucket that governs a request to its parts container. A client that may only write must
+// still be able to HEAD the marker and the parts of its upload, and to list them, so either ACL allows that.
 func aclForParts(bucket *info.ContainerInfo, method string, path swift.Path, use partsUse) string {
 	switch {
 	case !isRead(method):
@@ -120,8 +127,10 @@ func aclForParts(bucket *info.ContainerInfo, method string, path swift.Path, use
 	return bucket.ReadACL
 }
 
-// reviewPartRead denies a read of a part that the bucket's read ACL does not cover: those of private objects, older versions and
-// incomplete uploads. The last two may be read for a manifest, which the client was allowed to read.
+// reviewPartRead checks a read of a part that the bucket's read ACL has allowed, and returns the denial or nil. That ACL
+// covers only current objects that are not private. reviewPartRead therefore looks up the part's key, and denies the read
+// if the part belongs to a private object, an older version or an incomplete upload. In the last two cases, the slo filter
+// may still read the part for a manifest that the client was allowed to read.
 func (f *filter) reviewPartRead(ctx context.Context, req *web.Request, bucket string, part swift.Path) *web.Response {
 	viaManifest := req.Source == sloSource && req.Method == http.MethodGet
 	if viaManifest && req.Meta.Permit.Covers(req.Target(), false) { // the manifest is that of the part's key
@@ -144,7 +153,8 @@ func (f *filter) reviewPartRead(ctx context.Context, req *web.Request, bucket st
 	return nil
 }
 
-// copyACLsToParts copies the ACLs that a request has set on the bucket to its parts containers.
+// copyACLsToParts copies the Swift ACL headers in given, which a request has set on the bucket, to the bucket's parts
+// containers. Only Python Swift proxies need the copy: they authorize access to parts by that container's ACLs.
 func (s *aclStore) copyACLsToParts(given http.Header) error {
 	c := s.call
 	have, err := c.container(c.bucket)

@@ -14,8 +14,11 @@ import (
 	"apus/impl/web"
 )
 
-// partGuard keeps a part from being stored after its upload was closed. An immutable part would
-// only be garbage then, but one with Swift's name could replace a part of the completed object.
+// partGuard writes one part, and keeps it from being stored after its upload was completed or aborted ("closed").
+//
+// A part has either Swift's name, "key/uploadID/number", or an immutable name, which adds a random element so that no
+// other request writes to it. A late part with an immutable name would only be garbage, but one with Swift's name could
+// replace a part of the completed object.
 type partGuard struct {
 	call    *call
 	uploads *uploadManager
@@ -36,14 +39,15 @@ type partGuard struct {
 // replaceLease is how long a part may take from its last byte to its commit.
 const replaceLease = time.Minute
 
-// guardPart chooses the name of a part.
+// guardPart returns the guard for the write of a part, and chooses the part's name. The name is immutable if the option
+// immutable_parts or object lock calls for that, unless it would be too long.
 func (h *multipartHandler) guardPart(u *upload, number int64) *partGuard {
 	c := h.call
 	g := &partGuard{
 		call: c, uploads: h.uploads, writer: h.writer, copier: h.copier, sums: h.sums,
 		upload: u, number: number, name: u.PartName(number),
 	}
-	// A manifest that may exist already must not lose a part either.
+	// It is also immutable if an attempt to complete the upload may have written a manifest, whose parts must not change.
 	wanted := h.uploads.namesPartsImmutably() || u.Container != c.bucket+uploadsSuffix || u.record.MayHaveManifest()
 	if wanted && len(g.name)+multipart.NonceLength <= c.limits.MaxObjectNameLength {
 		g.name, g.immutable = u.ImmutablePartName(number), true
@@ -51,7 +55,8 @@ func (h *multipartHandler) guardPart(u *upload, number int64) *partGuard {
 	return g
 }
 
-// wrap returns a body whose last bytes are withheld until check has passed.
+// wrap returns a body whose last bytes are withheld until check has passed. The upload is thus checked as late as
+// possible, while a failure still keeps the object servers from storing the part. For an empty body, check runs at once.
 func (g *partGuard) wrap(body web.Reader, length int64) (web.Reader, error) {
 	if length == 0 {
 		g.checkErr = g.check()
@@ -60,6 +65,7 @@ func (g *partGuard) wrap(body web.Reader, length int64) (web.Reader, error) {
 	return &guardedBody{guard: g, body: body, left: length}, nil
 }
 
+// guardedBody is the body that partGuard.wrap returns.
 type guardedBody struct {
 	guard   *partGuard
 	body    web.Reader
@@ -67,6 +73,8 @@ type guardedBody struct {
 	checked bool
 }
 
+// Read runs the guard's check when it reaches the end of the body. If that fails, it returns the error instead of the last
+// bytes.
 func (b *guardedBody) Read(p []byte) (int, error) {
 	n, err := b.body.Read(p)
 	b.left, b.guard.size = b.left-int64(n), b.guard.size+int64(n)
@@ -79,8 +87,9 @@ func (b *guardedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// check fails unless the upload is still open. If the part is about to replace another one, it
-// takes a lease that excludes CompleteMultipartUpload.
+// check returns an error unless the upload is still open. If the part is about to overwrite an existing one, check also
+// sets the upload's record to Replacing for the time of replaceLease. That lease keeps CompleteMultipartUpload from
+// writing a manifest that names the old part. finish releases it.
 func (g *partGuard) check() error {
 	store := g.call.uploadStore()
 	if err := g.stillOpen(); err != nil || g.immutable {
@@ -108,6 +117,7 @@ func (g *partGuard) check() error {
 	return g.stillOpen() // the record of a closed upload may have been deleted
 }
 
+// stillOpen returns NoSuchUpload if the upload's marker is gone, which means that the upload was completed or aborted.
 func (g *partGuard) stillOpen() error {
 	_, open, err := g.call.uploadStore().Head(g.call.ctx, g.upload.Marker())
 	if err == nil && !open {
@@ -116,7 +126,8 @@ func (g *partGuard) stillOpen() error {
 	return err
 }
 
-// finish takes the outcome of the part's write and returns that of the request.
+// finish takes the result of write, releases the lease if check has taken one, and returns the result for the client. If
+// the upload was closed between check and the commit of the part, the client gets NoSuchUpload.
 func (g *partGuard) finish(resp *web.Response, err error) (*web.Response, error) {
 	ctx, store := g.call.detached().ctx, g.call.uploadStore()
 	if g.lease != nil {
@@ -128,7 +139,8 @@ func (g *partGuard) finish(resp *web.Response, err error) (*web.Response, error)
 		}
 		return nil, err
 	}
-	// If the upload was closed during the commit, the collector must check it again.
+	// If the upload was closed meanwhile, the collector, which deletes unused parts, may have missed this one. It then
+	// needs a hint to examine the upload again, and a new record if it has already deleted the old one.
 	if _, open, err := store.Head(ctx, g.upload.Marker()); open || err != nil {
 		return resp, nil
 	}
@@ -185,6 +197,7 @@ func (g *partGuard) dropExpiryIfVersioned(r *web.Request) error {
 	return err
 }
 
+// copyPart serves UploadPartCopy: it stores the copy source, or the requested range of it, with the part's PUT r.
 func (g *partGuard) copyPart(r *web.Request) (*web.Response, error) {
 	byteRange := g.call.header.Get(copyRange)
 	last, ok := lastByte(byteRange)

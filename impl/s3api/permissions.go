@@ -14,8 +14,9 @@ import (
 	"apus/impl/swift/objectlock"
 )
 
-// enforceGrants checks op against the S3 grants. A permitted operation then runs with the
-// rights of the account owner.
+// enforceGrants returns an error unless the S3 grants allow op. It sets c.trusted, so that a permitted operation runs with
+// the rights of the account owner. It does so before the check, because the sub-request that reads the grants needs those
+// rights too.
 func (a *authorizer) enforceGrants(op operation) error {
 	c := a.call
 	if err := c.identify(); err != nil {
@@ -41,8 +42,8 @@ func (a *authorizer) enforceGrants(op operation) error {
 	return a.requirePermission(c.bucket, "", nil, op.permission)
 }
 
-// requirePermission returns an error unless the grants of a bucket or object give the client
-// p.
+// requirePermission returns an error unless the grants of a bucket, or of an object if key is not empty, give the client
+// the permission p. query can select a version. A missing key is reported only to a client that may list the bucket.
 func (a *authorizer) requirePermission(bucket, key string, query url.Values, p permission) error {
 	c := a.call
 	list, err := a.acls.grantsOf(bucket, key, query)
@@ -57,6 +58,7 @@ func (a *authorizer) requirePermission(bucket, key string, query url.Values, p p
 	if list, err = a.acls.effectiveGrants(bucket, list); err != nil {
 		return err
 	}
+	// With allow_no_owner, a bucket or object that has no recorded owner is open to the account's own users.
 	u, ownerless := c.requester(), c.allowNoOwner && !c.isVisitor()
 	grantee := u.owner()
 	if c.isIAM() { // as at Amazon, an IAM user has only the grants of groups, even on what it has created
@@ -81,8 +83,9 @@ func (a *authorizer) checkSourceGrants(o resourceRef) error {
 	return a.requirePermission(o.bucket, o.key, o.versionQuery(), permRead)
 }
 
-// requireBucketAdmin restricts the policy and the public access block to the account owner,
-// unless the policy allows others. With s3_acl the grants have already decided.
+// requireBucketAdmin guards the bucket policy, the public access block, and the notification and replication rules. It
+// returns an error unless the client owns the account or a policy has allowed the operation: Swift's ACLs do not suffice.
+// With s3_acl the grants have already decided.
 func (a *authorizer) requireBucketAdmin() error {
 	c := a.call
 	if c.s3ACL || c.trusted || c.swiftOwner {
@@ -105,8 +108,9 @@ func (a *authorizer) bypassGovernance(h http.Header, target resourceRef) error {
 	return err
 }
 
-// mayBypass reports whether the client bypasses governance mode: it must request that, and
-// either own the bucket or be allowed by its policy.
+// mayBypass reports whether the client bypasses governance mode: it must request that, and either own the bucket or be
+// allowed by its policy. A client that merely lacks the permission gets false and no error, so that the version's lock
+// decides. An explicit Deny, or a failure to decide, is an error.
 func (a *authorizer) mayBypass(target resourceRef) (bool, error) {
 	c := a.call
 	if !a.requestsBypass() {
@@ -127,14 +131,16 @@ func (a *authorizer) mayBypass(target resourceRef) (bool, error) {
 	return false, c.refusal(v)
 }
 
-// namesAccount reports whether text is the ID of the addressed account, as GetCallerIdentity returns it to that account's users.
+// namesAccount reports whether text identifies the account that the request addresses. It can be the account's name in
+// Swift or, if the client belongs to that account, the ID that GetCallerIdentity returns.
 func (c *call) namesAccount(text string) bool {
 	who := c.identity()
 	return text == c.account() || who.Account == c.account() && c.requester().proof.HomeAccount == "" && slices.Contains(who.Principal.Accounts, text)
 }
 
-// checkExpectedOwner rejects a request that expects its bucket, or the bucket of its copy
-// source, to have another owner. That is the account, or the user whom responses name as the owner: without s3_acl, the caller.
+// checkExpectedOwner evaluates x-amz-expected-bucket-owner, and the corresponding header for the bucket of a copy's
+// source. It returns AccessDenied unless the value names the account, or the user whom responses show as the bucket's
+// owner. With s3_acl that user is the owner in the bucket's ACL; without it, the client itself.
 func (a *authorizer) checkExpectedOwner() error {
 	c := a.call
 	for _, e := range [...]struct{ header, bucket string }{

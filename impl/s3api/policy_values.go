@@ -34,7 +34,9 @@ func (q *conditionContext) target() resourceRef {
 	return resourceRef{q.effect.On.Bucket, q.effect.On.Key, q.effect.On.Version}
 }
 
-// value returns the values of a condition key in the form in which the operation uses them.
+// value returns the request's values for a condition key of a policy, such as "s3:prefix", or nil if it has none. key is
+// in lower case. The values have the form in which the operation uses them, so that a client cannot evade a condition by
+// spelling a value differently.
 func (q *conditionContext) value(key string) ([]string, error) {
 	if values, ok, err := access.TagValues(key, q.existingTags, q.requestTags); ok {
 		return values, err
@@ -69,7 +71,8 @@ func (q *conditionContext) value(key string) ([]string, error) {
 	return q.call.signatureValue(key), nil
 }
 
-// listingValue returns a parameter of a listing. Other operations ignore such parameters.
+// listingValue returns the value of prefix, delimiter or max-keys for a listing. It returns nil if the operation ignores
+// that parameter, which then must not satisfy a condition. max-keys is normalized, so "+010" becomes "10".
 func (q *conditionContext) listingValue(name string) []string {
 	if q.effect.Listing != nil {
 		return q.effect.Listing[name]
@@ -82,7 +85,9 @@ func (q *conditionContext) listingValue(name string) []string {
 	return q.call.query[name] // one at most
 }
 
-// preconditionValue returns If-Match or If-None-Match, unless it would not protect the object from a write.
+// preconditionValue returns the value of the header name, "if-match" or "if-none-match", for the condition key of that
+// name. Policies require If-None-Match to prevent overwrites, which only "*" does. In a write, any other value of that
+// header therefore counts as absent.
 func (q *conditionContext) preconditionValue(name string) []string {
 	value, method := q.call.header.Get(name), q.call.client.Method
 	switch {
@@ -125,14 +130,15 @@ func (c *call) signatureValue(key string) []string {
 	return nil
 }
 
-// reader returns a call that may read the target's metadata.
+// reader returns a copy of the call that may read the target's metadata whatever the client's rights are.
 func (q *conditionContext) reader() *call {
 	own := *q.call
 	own.trusted, own.bucket, own.key = true, q.effect.On.Bucket, q.effect.On.Key
 	return &own
 }
 
-// existingTags returns the current tags of the target.
+// existingTags returns the current tags of the target, for s3:ExistingObjectTag. A missing object has none. The tags are
+// recorded in c.authorizedBy, so that the operation fails if it then reads an object with other tags.
 func (q *conditionContext) existingTags() (tags.List, error) {
 	c, target := q.call, q.target()
 	if q.existing != nil {
@@ -150,7 +156,8 @@ func (q *conditionContext) existingTags() (tags.List, error) {
 	} else if !hasErrorCode(err, s3err.NoSuchKey) {
 		return nil, err
 	}
-	// The operation may read its own key and the source of a copy, but not segments or the keys of DeleteObjects.
+	// The tags are recorded only for the objects that the operation may read itself: its own key and the source of a copy,
+	// but not segments or the keys of DeleteObjects.
 	remember := c.client.Method != http.MethodPost && (target.key == c.key || target == q.auth.copySource)
 	if err := c.authorizedBy.compare(objectField{target, objectTags}, stored, remember); err != nil {
 		return nil, err
@@ -160,6 +167,7 @@ func (q *conditionContext) existingTags() (tags.List, error) {
 }
 
 // versionHeader returns the header of the response to a HEAD of a version of the target, which need not exist.
+// [access.VersionIDs] needs it to find both IDs of a null version.
 func (q *conditionContext) versionHeader(id string) (http.Header, error) {
 	c := q.reader()
 	r := c.request(http.MethodHead, c.bucket, c.key)
@@ -204,7 +212,8 @@ func (q *conditionContext) peekDocument(limit int64) ([]byte, error) {
 	return text, err
 }
 
-// lockValue returns the values of keys that describe the requested object lock.
+// lockValue returns the values of the condition key "s3:object-lock-" + name, which describes the requested lock. The lock
+// is in the request's headers, or in the body of PutObjectRetention and PutObjectLegalHold.
 func (q *conditionContext) lockValue(name string) ([]string, error) {
 	mode, until, hold := q.call.header.Get(lockModeHeader), q.call.header.Get(lockUntilHeader), q.call.header.Get(lockHoldHeader)
 	writes := q.call.client.Method == http.MethodPut
@@ -239,6 +248,7 @@ func (q *conditionContext) lockValue(name string) ([]string, error) {
 	case "legal-hold":
 		return nonEmpty(hold), nil
 	}
+	// The only other key is remaining-retention-days.
 	at, err := time.Parse(time.RFC3339, until)
 	if err != nil {
 		return nil, nil // no date was requested

@@ -51,7 +51,8 @@ type formHandler struct {
 	lifecycle *lifecycleHandler
 }
 
-// postObject stores the file of a form as an object.
+// postObject serves PostObject. It reads the form up to the file, checks the fields against the form's POST policy, and
+// has storeForm store the file. inHost is the bucket that the Host header names, or "".
 func (h *formHandler) postObject(inHost string) (*web.Response, error) {
 	c := h.call
 	var err error
@@ -106,7 +107,8 @@ func isSignatureField(name string) bool {
 	return false
 }
 
-// setHeader replaces the call's header by that of the equivalent PutObject.
+// setHeader replaces the call's header by that of the equivalent PutObject, which it builds from the form's fields, and
+// validates it. The code for PutObject can then serve the form too.
 func (h *formHandler) setHeader(f *form.Form) error {
 	c := h.call
 	c.header = http.Header{}
@@ -125,6 +127,8 @@ func (h *formHandler) setHeader(f *form.Form) error {
 	return cmp.Or(c.checkHeaders(&formContent), c.checkHeader())
 }
 
+// storeForm authorizes the form as a PutObject, stores file as the object, and returns the response that the form
+// requests.
 func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, error) {
 	c := h.call
 	if err := h.setHeader(f); err != nil {
@@ -150,6 +154,8 @@ func (h *formHandler) storeForm(f *form.Form, file io.Reader) (*web.Response, er
 	if err != nil {
 		return nil, err
 	}
+	// An error in the file, such as a size that the POST policy forbids, makes the sub-request fail. The recorder keeps
+	// that error, so that the client gets it instead of Swift's.
 	body := &errorRecorder{in: file}
 	checked := &web.Request{Method: http.MethodPut, Header: c.header, Body: body, ContentLength: -1}
 	var s3Err *s3err.Error

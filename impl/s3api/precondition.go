@@ -12,8 +12,9 @@ import (
 // date applies only without the corresponding ETag condition, and 412 precedes 304.
 // Swift's API evaluates all four headers, in another order.
 
-// preconditions returns the conditions in client that apply. Their names begin with prefix in
-// client, but not in the result.
+// preconditions returns the conditional headers in client that S3 evaluates: it drops a date condition if the
+// corresponding ETag condition is present. prefix is "X-Amz-Copy-Source-" for the conditions on the source of a copy, and
+// otherwise empty. The names in the result have no prefix.
 func preconditions(client http.Header, prefix string) http.Header {
 	h := http.Header{}
 	for _, pair := range [...][2]string{{"If-Match", "If-Unmodified-Since"}, {"If-None-Match", "If-Modified-Since"}} {
@@ -33,8 +34,8 @@ func preconditions(client http.Header, prefix string) http.Header {
 	return h
 }
 
-// evaluatePreconditions returns 200, 304 or 412 for the object with these headers, and the condition that
-// does not hold.
+// evaluatePreconditions evaluates the client's conditions against an object's header. It returns 200, or else 304 or 412
+// and the name of the condition that does not hold. prefix is as for preconditions.
 func (c *call) evaluatePreconditions(prefix string, object http.Header) (status int, condition string) {
 	h := preconditions(c.header, prefix)
 	c.dates.toSwift(h)
@@ -56,8 +57,8 @@ func (c *call) evaluatePreconditions(prefix string, object http.Header) (status 
 	return http.StatusOK, ""
 }
 
-// failedCondition names the client's condition after Swift has reported that one does not hold: the first
-// that can fail the request.
+// failedCondition returns the Condition for the error document after Swift has reported that a condition does not hold.
+// Swift does not say which, so it returns the first that the client has sent of those that can fail the request.
 func (c *call) failedCondition() string {
 	names := []string{"If-Match", "If-None-Match", strings.ToLower(ifSize), strings.ToLower(ifModified)}
 	sent := c.header

@@ -29,9 +29,10 @@ func (f *filter) preflight(ctx context.Context, req *web.Request) *web.Response 
 	return f.originPreflight(req)
 }
 
-// rulesPreflight responds according to the rules that will apply to the announced request. The
-// bucket's own are known only for presigned URLs and anonymous requests. It returns nil if
-// cors_preflight_allow_origin decides.
+// rulesPreflight responds to a preflight according to the CORS rules that will apply to the request that it announces.
+// Those are the bucket's own, or else the ones from default_cors_origins. A preflight has no Authorization header, so the
+// account, and with it the bucket's rules, are known only for presigned URLs and anonymous requests. rulesPreflight
+// returns nil to leave the decision to cors_preflight_allow_origin or to the Swift API.
 func (f *filter) rulesPreflight(ctx context.Context, req *web.Request) *web.Response {
 	announced := cors.Request{
 		Origin: req.Header.Get("Origin"), Method: req.Header.Get("Access-Control-Request-Method"),
@@ -52,6 +53,8 @@ func (f *filter) rulesPreflight(ctx context.Context, req *web.Request) *web.Resp
 	if err != nil {
 		return h.responder.errorResponse(err)
 	}
+	// If there are rules, they decide. Without any, the preflight is refused here in only one case: the option
+	// cors_preflight_allow_origin would accept it, but Swift's CORS settings would hide the response from the script.
 	if rules != nil {
 		if allowed := (http.Header{}); rules.Allow(allowed, announced) {
 			resp := web.Empty(http.StatusOK)
@@ -123,9 +126,9 @@ func isS3Preflight(req *web.Request) bool {
 	return v2 || v4
 }
 
-// resolvePreflightTarget determines the account and bucket of the request that a preflight
-// announces. The signature is not verified, because a preflight lacks headers that the URL may
-// have signed. That is safe: the result reveals only the CORS rules, as responses do anyway.
+// resolvePreflightTarget sets the call's account, bucket and key to those of the request that a preflight announces, and
+// reports whether it could determine them. The signature is not verified, because a preflight lacks headers that the URL
+// may have signed. That is safe: the result reveals only the CORS rules, as responses do anyway.
 func (h *corsHandler) resolvePreflightTarget(preflight cors.Request) bool {
 	c := h.call
 	inHost := c.hostBucket(c.client.Host)
@@ -135,6 +138,7 @@ func (h *corsHandler) resolvePreflightTarget(preflight cors.Request) bool {
 		sig = &signature.Signature{AccessKey: presignedAccessKey(c.client)}
 	}
 	switch {
+	// The account is unknown if the URL has no access key, unless the announced request is an anonymous one.
 	case sigErr != nil && sig.AccessKey == "" || sig == nil && (signed || !c.isAnonymousS3()):
 		return false
 	case sig == nil:
@@ -151,7 +155,8 @@ func (h *corsHandler) resolvePreflightTarget(preflight cors.Request) bool {
 	return err == nil && c.identify() == nil
 }
 
-// presignedAccessKey returns the access key in a presigned URL.
+// presignedAccessKey returns the access key in a presigned URL. In signature version 4, X-Amz-Credential has the form
+// "key/date/region/s3/aws4_request", and the key may itself contain slashes.
 func presignedAccessKey(req *web.Request) string {
 	const scope = 4 // credential fields after the key
 	if parts := strings.Split(req.Query().Get("X-Amz-Credential"), "/"); len(parts) > scope {

@@ -12,7 +12,8 @@ import (
 // Swift has no ACLs for objects. An object that S3 has made private has a mark instead, which keeps its container's
 // ACL from opening it; see [access.PrivateHeader]. An object without the mark has the ACL of its bucket.
 
-// objectACLHeader, an extension of GetObjectAcl, is "private" for an object with the mark. In a private bucket, its grants do not show that.
+// objectACLHeader, an extension of GetObjectAcl, is "private" for an object with the mark. In a private bucket, the
+// object's grants do not show whether it has the mark.
 const objectACLHeader = replication.ACLHeader
 
 // isPrivateACL reports whether a canned ACL names only the owners of the object and the bucket.
@@ -20,13 +21,15 @@ func isPrivateACL(canned string) bool {
 	return canned == "private" || canned == "bucket-owner-read" || canned == ownerFullControlACL
 }
 
-// copyKeepsACL reports whether a copy replaces its own source and names no ACL, which is how clients change metadata.
+// copyKeepsACL reports whether a copy replaces its own source and names no ACL, which is how clients change metadata. Such
+// a copy of a private object stays private.
 func (c *call) copyKeepsACL() bool {
 	namesACL := c.header.Get("X-Amz-Acl") != "" || c.hasGrantHeaders()
 	return c.on(c.source).SameKey(c.on(c.object())) && !namesACL && !c.query.Has("uploadId")
 }
 
-// changePrivacy adds to the change of an object's sysmeta what makes it private, or no longer so.
+// changePrivacy adds to change the sysmeta that sets or removes an object's private mark. object is the object's current
+// header. If the object is already as private asks, nothing is added.
 func (c *call) changePrivacy(change, object http.Header, private bool) {
 	switch {
 	case private && !access.IsPrivate(object):
@@ -36,7 +39,9 @@ func (c *call) changePrivacy(change, object http.Header, private bool) {
 	}
 }
 
-// guardPrivateObjects guards an object that no policy lets the client read. With s3_acl, its grants decide instead of Swift's ACLs.
+// guardPrivateObjects is called for a read that no policy has allowed, so that Swift's ACLs decide. It makes the read fail
+// if the object turns out to be private, unless the client owns it or needs no container ACL. It does nothing for the
+// account's owner, or with s3_acl, where the object's grants decide.
 func (a *authorizer) guardPrivateObjects(object resourceRef) {
 	c := a.call
 	if c.s3ACL || c.swiftOwner {
@@ -45,15 +50,16 @@ func (a *authorizer) guardPrivateObjects(object resourceRef) {
 	access.GuardPrivateObjects(c.client, c.identity(), c.on(object), func() bool { return a.allowedWithoutACL(http.MethodGet, object) })
 }
 
-// mayPublish reports whether the client may end the privacy of the request's object without s3_acl. The bucket's write ACL does not suffice.
+// mayPublish reports whether the client may remove the private mark from the request's object while s3_acl is off. object
+// is the object's header. The bucket's write ACL does not suffice for that.
 func (a *authorizer) mayPublish(object http.Header) bool {
 	c := a.call
 	return a.byPolicy || c.identity().Owns(object) || a.allowedWithoutACL(http.MethodPut, c.object())
 }
 
-// checkChangeOfPrivacy returns an error if the client has only the bucket's write ACL, and a policy denies it PutObject.
-// That ACL covers the privacy of the request's object only because its holder could also upload the object again,
-// with the canned ACL that it asks for.
+// checkChangeOfPrivacy checks a PutObjectAcl that sets or removes an object's private mark. The bucket's write ACL allows
+// such a change only because its holder could also upload the object again with that canned ACL. If the client has no more
+// than the write ACL, checkChangeOfPrivacy therefore returns an error if a policy would deny that PutObject.
 func (a *authorizer) checkChangeOfPrivacy(canned string) error {
 	c := a.call
 	if a.byPolicy || c.swiftOwner || a.allowedWithoutACL(http.MethodPut, c.object()) {

@@ -65,6 +65,8 @@ func (h *publicAccessHandler) getPublicAccessBlock() (*web.Response, error) {
 	})
 }
 
+// flagEnabled reports whether a stored public access block has the setting name. text lists the settings that are on, such
+// as "BlockPublicAcls IgnorePublicAcls".
 func flagEnabled(text, name string) bool { return slices.Contains(strings.Fields(text), name) }
 
 func (h *publicAccessHandler) putPublicAccessBlock() (*web.Response, error) {
@@ -95,8 +97,9 @@ func (h *publicAccessHandler) deletePublicAccessBlock() (*web.Response, error) {
 	return h.setPublicAccess("", http.StatusNoContent)
 }
 
-// setPublicAccess stores the settings, and removes the ignored elements from Swift's ACL or
-// restores them.
+// setPublicAccess stores text as the bucket's public access block ("" removes it), and responds with status. Swift knows
+// nothing of IgnorePublicAcls. So without s3_acl, the public elements of X-Container-Read are moved to ignoredSysmeta
+// while that setting is on, and moved back when it is turned off.
 func (h *publicAccessHandler) setPublicAccess(text string, status int) (*web.Response, error) {
 	c := h.call
 	if err := h.auth.requireBucketAdmin(); err != nil {
@@ -125,7 +128,8 @@ func (h *publicAccessHandler) setPublicAccess(text string, status int) (*web.Res
 	return web.Empty(status), nil
 }
 
-// setReaders sets X-Container-Read, omitting the public elements if ignore is set.
+// setReaders sets X-Container-Read in h to readers. If ignore is set, the public elements go to ignoredSysmeta instead;
+// otherwise that header is cleared.
 func setReaders(h http.Header, readers string, ignore bool) {
 	public, private := "", readers
 	if ignore {
@@ -200,8 +204,8 @@ func isPublicGrant(g grants.Grant) bool {
 	return g.Grantee == grants.AllUsers || g.Grantee == grants.AuthenticatedUsers
 }
 
-// checkACLHeaders validates the ACL headers of any request. createsBucket is set if the bucket
-// does not exist yet.
+// checkACLHeaders validates the x-amz-acl and x-amz-grant-* headers of any request, and checks that the bucket's ownership
+// and public access block allow them. createsBucket is set if the bucket does not exist yet.
 func (s *aclStore) checkACLHeaders(createsBucket bool) error {
 	c := s.call
 	canned := c.header.Get("X-Amz-Acl")

@@ -19,7 +19,8 @@ import (
 	"apus/impl/web"
 )
 
-// replicationHandler serves the replication operations, and the extensions of package replication. Package replicate applies the rules.
+// replicationHandler serves the replication operations, and the extensions of package replication. Package replicate
+// applies the rules.
 type replicationHandler struct {
 	call      *call
 	config    *bucketConfig
@@ -33,7 +34,8 @@ const (
 	compareTimeout = time.Hour
 )
 
-// readRules returns the bucket's settings and its configuration, without the cache.
+// readRules returns the bucket's settings and its replication configuration. It returns an error if the client may not
+// administer the bucket, or if there is no configuration. The HEAD of checkBucket bypasses the cache.
 func (h *replicationHandler) readRules() (*info.ContainerInfo, *replication.Config, error) {
 	c := h.call
 	if err := cmp.Or(h.auth.requireBucketAdmin(), c.checkBucket()); err != nil {
@@ -61,6 +63,8 @@ func (h *replicationHandler) deleteBucketReplication() (*web.Response, error) {
 	return h.config.writeSetting(replication.ConfigSysmeta, "", http.StatusNoContent)
 }
 
+// putBucketReplication validates and stores the bucket's replication rules. If a rule has ExistingObjectReplication, it
+// also starts a scan: a background task that lists the bucket and queues the existing keys for the rule's destination.
 func (h *replicationHandler) putBucketReplication() (*web.Response, error) {
 	c := h.call
 	if err := h.auth.requireBucketAdmin(); err != nil {
@@ -92,10 +96,15 @@ func (h *replicationHandler) putBucketReplication() (*web.Response, error) {
 	}
 	r := c.request(http.MethodPost, c.bucket, "")
 	if slices.ContainsFunc(rules.Destinations, func(d replication.Destination) bool { return rules.Scans(d.ID) }) {
+		// A scan is identified by its timestamp, and is dropped once the stored rules have a later one. The new timestamp
+		// must therefore exceed the last by at least a tick (10 µs), even if this proxy's clock is behind. ScanSysmeta
+		// keeps the last timestamp when the rules are deleted or replaced.
 		last, _ := swift.ParseTimestamp(bucket.Sysmeta[replication.ScanKey]) // zero if there was none
 		rules.Scan = swift.NewTimestamp(max(c.now().Ticks(), last.Ticks()+1), 0)
 		r.Header.Set(replication.ScanSysmeta, rules.Scan.Normal())
 	}
+	// The scans are queued before the POST stores the rules. In the other order, a failure in between would leave rules
+	// whose existing objects are never copied. A scan whose rules are never stored does nothing.
 	stored := encodeSetting(rules)
 	if len(stored) > chunks.MaxLength {
 		return nil, s3err.InvalidArgument.WithMessage("The rules take %d bytes to store, and the limit is %d. Use fewer or shorter ones.", len(stored), chunks.MaxLength)
@@ -109,7 +118,9 @@ func (h *replicationHandler) putBucketReplication() (*web.Response, error) {
 	return web.Empty(http.StatusOK), nil
 }
 
-// resolve gives the rules their destinations and times. They keep those that the old rules have.
+// resolve completes newly parsed rules. It turns the ARN of each rule into an entry of rules.Destinations, which it
+// checks, and sets the time Since which the rule applies. old is the configuration that is being replaced. A destination
+// that old has too keeps its ID, under which its pending work is queued, and an unchanged rule keeps its time.
 func (h *replicationHandler) resolve(rules, old *replication.Config) error {
 	for i := range rules.Rules {
 		r := &rules.Rules[i]
@@ -146,7 +157,9 @@ func (h *replicationHandler) resolve(rules, old *replication.Config) error {
 	return nil
 }
 
-// admitDestination checks that the account may use the target. It contacts only a new destination, so that rules can be changed during an outage.
+// admitDestination checks that the account may replicate to the destination's target, an S3 service that an administrator
+// has registered. If the destination is new, it also contacts the target to check that the bucket there can take replicas.
+// It does not contact the others, so that rules can be changed while a destination is down.
 func (h *replicationHandler) admitDestination(d replication.Destination, isNew bool) error {
 	c := h.call
 	if ok, err := c.services.Replicator.MayReplicate(c.ctx, c.account(), d.Target); err != nil {
@@ -168,11 +181,13 @@ func (h *replicationHandler) admitDestination(d replication.Destination, isNew b
 	return nil
 }
 
+// unavailable logs an error of the Replicator, and returns the 503 that the client gets for it.
 func (h *replicationHandler) unavailable(err error) error {
 	h.call.client.Meta.Log.Error("cannot reach the record or the queue of a target", "err", err)
 	return s3err.ServiceUnavailable.New()
 }
 
+// getReplicationProgress serves the extension GET /bucket?apus-replication, which reports how far replication has come.
 func (h *replicationHandler) getReplicationProgress() (*web.Response, error) {
 	bucket, rules, err := h.readRules()
 	if err != nil {
@@ -188,6 +203,8 @@ func (h *replicationHandler) getReplicationProgress() (*web.Response, error) {
 	return xmlResponse(p)
 }
 
+// compareReplicas serves the extension GET /bucket?apus-comparison, which compares the next keys after the parameter
+// marker with their replicas at the destinations. That can be slow, so the connection is kept alive meanwhile.
 func (h *replicationHandler) compareReplicas() (*web.Response, error) {
 	bucket, rules, err := h.readRules()
 	if err != nil {
@@ -205,6 +222,7 @@ func (h *replicationHandler) compareReplicas() (*web.Response, error) {
 	})
 }
 
+// sysmetaKey returns the key in info.ContainerInfo.Sysmeta for a container sysmeta header.
 func sysmetaKey(header string) string {
 	return strings.ToLower(strings.TrimPrefix(header, "X-Container-Sysmeta-"))
 }
@@ -218,15 +236,18 @@ func (c *call) addReplicationStatus(h http.Header) {
 	}
 }
 
-// replicates reports whether the request claims to be that of another cluster's replication, for a key.
+// replicates reports whether the request is a write to a key that claims to come from another cluster's replication.
+// admitReplica checks whether the client may send such a write.
 func (c *call) replicates() bool {
 	return c.key != "" && !isRead(c.client.Method) && c.header[replication.ReplicaHeader] != nil
 }
 
-// errPending spares a version from a lifecycle rule, as a lock does.
+// errPending returns the error for a version that still has to be replicated. It is an AccessDenied, so that a lifecycle
+// pass skips the version without counting a failure, as it does for a locked one.
 func errPending() error { return s3err.AccessDenied.WithReason("replication") }
 
-// requireReplicated returns an error if a version may still have to be replicated.
+// requireReplicated returns an error if a version may still have to be replicated. Lifecycle passes call it before a
+// deletion, so that no version expires before it has reached its destinations.
 func (c *call) requireReplicated(key, id string) error {
 	bucket, err := c.container(c.bucket)
 	if err != nil {

@@ -12,7 +12,9 @@ import (
 	"apus/impl/web"
 )
 
-// This file gives the tags and the legal hold of a replicated version their histories. Package replication defines and merges them.
+// Two clusters can change the tags or the legal hold of a replicated version at the same time. Each value therefore has a
+// history, a short text that is stored and replicated with it and that decides which change wins. This file reads and
+// stores the histories. Package replication defines and merges them.
 
 // maxHistory limits the text of a history that another site sends.
 const maxHistory = 2000
@@ -32,7 +34,9 @@ func (c *call) checkHistories() error {
 	return nil
 }
 
-// showToReplication adds the histories and the privacy of a version to the response to a GET or HEAD of replication.
+// showToReplication adds headers that only replication needs to the response header h of a GET or HEAD: the histories of
+// the version, and whether it is private. It does so if the reader is this cluster's replication (c.background) or another
+// cluster's (ReplicaHeader).
 func (c *call) showToReplication(h http.Header) {
 	if !c.background && c.header[replication.ReplicaHeader] == nil {
 		return
@@ -44,7 +48,8 @@ func (c *call) showToReplication(h http.Header) {
 	}
 }
 
-// keepHistories gives the sub-request that creates a replica the histories of its source.
+// keepHistories acts on the PUT that stores a replica from another cluster, and ignores other sub-requests. It copies the
+// histories that the other cluster has sent to the replica's sysmeta.
 func (c *call) keepHistories(r *web.Request, path swift.Path) {
 	writesKey := r.Method == http.MethodPut && path.Container == c.bucket && path.Object == c.key
 	if !writesKey || !c.client.Meta.Replica {
@@ -60,7 +65,9 @@ func setHistory(h http.Header, name, text string) {
 	}
 }
 
-// addHistory adds a history to the POST that changes the metadata with a prefix. object is the header of the version.
+// addHistory adds the new history to a POST that changes a version's tags or legal hold; prefix says which. object is the
+// version's current header. A change that comes from another cluster's replication brings its history with it. A client's
+// change extends the stored history, if recordsChanges says that it needs one.
 func (c *call) addHistory(post, object http.Header, prefix string, bucket *info.ContainerInfo) {
 	isReplica := c.client.Meta.Replica
 	if !isReplica && !c.recordsChanges(object, bucket) {
@@ -83,8 +90,9 @@ func (c *call) addHistory(post, object http.Header, prefix string, bucket *info.
 	}
 }
 
-// recordsChanges reports whether a client's change of a version gets a history. That of a replica gets none unless a rule sends it back,
-// so that the next change of the original replaces it.
+// recordsChanges reports whether a client's change of a version's tags or legal hold gets a history. object is the
+// version's header. If the version is a replica, the change gets a history only if a rule replicates such changes. Without
+// a history, the change is replaced by the next one that arrives from the original.
 func (c *call) recordsChanges(object http.Header, bucket *info.ContainerInfo) bool {
 	if c.services.Replicator == nil {
 		return false

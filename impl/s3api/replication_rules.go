@@ -17,11 +17,12 @@ import (
 
 const (
 	maxRuleID = 255
-	// maxDestinations limits those of a bucket, because each write stores a row for each.
+	// maxDestinations limits the destinations of a bucket, because every write queues a row for each of them.
 	maxDestinations = 10
 )
 
-// parseReplication parses a configuration. Its rules have no destinations yet.
+// parseReplication parses a replication configuration. Its rules have only the ARNs of their destinations;
+// replicationHandler.resolve fills in the rest.
 func parseReplication(text []byte) (*replication.Config, error) {
 	doc, err := document.Parse(text, "ReplicationConfiguration")
 	switch {
@@ -50,12 +51,16 @@ func parseReplication(text []byte) (*replication.Config, error) {
 	return c, nil
 }
 
+// parseReplicationRule parses a Rule element in either of Amazon's schemas: the current one with a Filter, or the legacy
+// one with a Prefix. It returns NotImplemented if the rule enables a feature that apus lacks.
 func parseReplicationRule(e *document.Element) (r replication.Rule, err error) {
 	to, filter := e.Child("Destination"), e.Child("Filter")
 	hasTwoFilters := filter != nil && e.All("Prefix") != nil
 	if to == nil || to.Child("Bucket") == nil || hasTwoFilters {
 		return r, s3err.MalformedXML.New()
 	}
+	// isOn reports whether the Status in e is Enabled, or returns def if e is absent. An invalid Status sets err, which is
+	// checked at the end.
 	isOn := func(e *document.Element, def bool) bool {
 		if e == nil {
 			return def
@@ -92,7 +97,8 @@ func parseReplicationRule(e *document.Element) (r replication.Rule, err error) {
 	return r, parseReplicationFilter(filter, &r)
 }
 
-// parseReplicationFilter accepts empty elements beside the condition, which MinIO's clients send.
+// parseReplicationFilter sets the prefix and the tags of r from a Filter element, where they can be children of the Filter
+// or of an And. It ignores empty Prefix, Tag and And elements, which MinIO's clients send beside the real condition.
 func parseReplicationFilter(filter *document.Element, r *replication.Rule) error {
 	parents := append(filter.All("And"), filter)
 	var elements []*document.Element
@@ -109,7 +115,10 @@ func parseReplicationFilter(filter *document.Element, r *replication.Rule) error
 	return err
 }
 
-// destinationOf returns the target and the bucket that a rule names, or false.
+// destinationOf returns the target and the bucket that a rule's destination ARN names, or false. There are two forms:
+//
+//   - arn:aws:s3:::BUCKET, where the configuration's role is arn:aws:iam::ACCOUNT:role/TARGET
+//   - arn:minio:replication::TARGET:BUCKET
 func destinationOf(role, arn string) (target, bucket string, ok bool) {
 	parts, roleParts := strings.Split(arn, ":"), strings.Split(role, ":")
 	switch {

@@ -27,8 +27,9 @@ func (rs *responder) logError(f *s3err.Error) {
 	c.client.Meta.AddLogInfo("s3:err:" + f.Summary())
 }
 
-// errorResponse returns the response for an error. An error that is not an S3 error is
-// internal, and its cause appears only in the log.
+// errorResponse returns the response for an error, and counts and logs the error. Failures of the store of multipart
+// uploads become the corresponding S3 errors. Any other error that is not an S3 error becomes InternalError, and its cause
+// appears only in the log.
 func (rs *responder) errorResponse(err error) *web.Response {
 	c := rs.call
 	var f *s3err.Error
@@ -59,7 +60,8 @@ func (rs *responder) errorResponse(err error) *web.Response {
 	return resp
 }
 
-// explain returns an error with what the client is not told about its cause.
+// explain returns the text of an error for web.Meta.Explain, followed by details that the response omits, such as why a
+// signature does not match or why access was denied.
 func (c *call) explain(f *s3err.Error) string {
 	cause := c.client.Meta.Explanation()
 	if f.Code == s3err.SignatureDoesNotMatch && c.sig != nil {

@@ -102,7 +102,8 @@ func translateHeader(name, value string) (to, v string) {
 	return "", ""
 }
 
-// userMetaName returns the S3 name of a user metadata header, decoding its underscores.
+// userMetaName returns the S3 name of a user metadata header, given Swift's name in lower case. Underscores are stored as
+// "=5f", so "x-object-meta-a=5fb" becomes "x-amz-meta-a_b".
 func userMetaName(lower string) string {
 	return strings.ToLower(amzMeta) + strings.ReplaceAll(lower[len(objectMeta):], "=5f", "_")
 }

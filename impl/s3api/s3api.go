@@ -88,7 +88,8 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 	}, nil
 }
 
-// Serve handles requests with an S3 signature and passes on the rest.
+// Serve handles S3 requests, including anonymous ones, their CORS preflights, and requests to IAM and STS. It passes the
+// rest to serveNative.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if resp := f.preflight(ctx, req); resp != nil {
 		return resp

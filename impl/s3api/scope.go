@@ -18,9 +18,11 @@ import (
 
 var _ subrequestAuthorizer = (*authorizer)(nil)
 
+// authorizerFor implements subrequestAuthorizer.
 func (a *authorizer) authorizerFor(c *call) web.Authorizer { return a.withCall(c).authorizeSubrequest }
 
-// narrowed returns an authorizer for a copy of the call, whose scope the caller can then reduce.
+// narrowed returns an authorizer for a copy of the call and of the client's request. The caller can then reduce its scope,
+// such as to one key of DeleteObjects or to the source of a copy, without affecting the original.
 func (a *authorizer) narrowed() *authorizer {
 	own, client := *a.call, *a.call.client
 	auth := a.withCall(&own)
@@ -32,7 +34,8 @@ func (a *authorizer) narrowed() *authorizer {
 	return auth
 }
 
-// checkAuthFilter returns the auth filter's decision on a request that bypasses it.
+// checkAuthFilter returns the auth filter's denial, or nil, for a request that does not pass through that filter. It sends
+// a TEST sub-request, on which the filter sets its Authorize callback, and applies that callback to req.
 func (a *authorizer) checkAuthFilter(ctx context.Context, req *web.Request) *web.Response {
 	c := a.call
 	r := c.client.Sub("TEST", "", source)
@@ -45,12 +48,16 @@ func (a *authorizer) checkAuthFilter(ctx context.Context, req *web.Request) *web
 	return r.DenialOf(ctx, req)
 }
 
-// inScope reports whether a sub-request concerns a resource that the policy was evaluated for.
-// A part is in scope only if the operation itself addresses it or a manifest reads it: a symlink,
-// a DLO or a nested manifest that is being deleted can name the parts of any version.
+// inScope reports whether the authorization of the operation already covers a sub-request. That is so if the sub-request
+// concerns the operation's own bucket or key, or the source of its copy, including their versions and parts. Other
+// sub-requests, such as those that follow a symlink to another key, need a decision of their own.
+//
+// A part is in scope only if the operation itself addresses it or a manifest reads it: a symlink, a DLO or a nested
+// manifest that is being deleted can name the parts of any version.
 func (a *authorizer) inScope(req *web.Request) bool {
 	c := a.call
 	_, path, _ := req.Swift()
+	// Other accounts are never in scope. The client's own account is only for a ListBuckets that filters the listing.
 	if path.Account != c.account() || path.IsAccount() {
 		return path.Account == c.account() && a.listsSome && req.Source == source
 	}
@@ -64,6 +71,7 @@ func (a *authorizer) inScope(req *web.Request) bool {
 	if a.readsSource {
 		target = a.copySource
 	}
+	// If the client has named a version, the decision does not cover the current version, to which a link may lead.
 	namesVersion := c.query.Has("versionId") || a.copySource.version != ""
 	if namesVersion && path.Container == bucketOf(path.Container) && path.IsObject() && followsToCurrent(req) {
 		return false // the decision has been about the link or the manifest, which may be another version of that key
@@ -82,7 +90,8 @@ func (a *authorizer) inScope(req *web.Request) bool {
 	return target.contains(path) || a.copySource.contains(path)
 }
 
-// followsToCurrent reports whether a sub-request for a key reads its current version because a symlink or a manifest names it.
+// followsToCurrent reports whether a sub-request for a key reads its current version because a symlink or a manifest names
+// the key.
 func followsToCurrent(req *web.Request) bool {
 	switch req.Source {
 	case symlinkSource:
@@ -93,8 +102,9 @@ func followsToCurrent(req *web.Request) bool {
 	return false
 }
 
-// addressesParts reports whether a sub-request is the operation's own, or reads for a manifest. The versioning
-// filter takes over a PUT if someone has enabled it in the parts container.
+// addressesParts reports whether a sub-request for a part comes from a filter that may access parts on behalf of the
+// operation: s3api itself, the slo filter when it reads, or the versioning filter when it writes. The versioning filter
+// takes over the PUT of a part if someone has enabled versioning in the parts container.
 func addressesParts(req *web.Request) bool {
 	switch req.Source {
 	case sloSource:
@@ -114,12 +124,14 @@ const (
 // symlinkSource is the Source of the sub-requests that follow a symlink.
 const symlinkSource = "SYM"
 
-// hasSegments reports whether a listing is confined to the segments of t.
+// hasSegments reports whether a listing of container with prefix is confined to the segments of t, which are below "key/"
+// in "bucket+segments".
 func (t resourceRef) hasSegments(container, prefix string) bool {
 	return t.key != "" && container == t.bucket+uploadsSuffix && strings.HasPrefix(prefix, t.key+"/")
 }
 
-// contains reports whether path is t, or one of its parts or versions.
+// contains reports whether path is t, or one of its parts or versions. A bucket contains all its keys. The containers of
+// t's bucket always count.
 func (t resourceRef) contains(path swift.Path) bool {
 	switch {
 	case t.bucket == "" || bucketOf(path.Container) != t.bucket:
@@ -129,6 +141,7 @@ func (t resourceRef) contains(path swift.Path) bool {
 	case path.Container == t.bucket:
 		return path.Object == t.key
 	}
+	// path is in the parts container, or in the versions container, where names begin with NUL, the key, and NUL.
 	key, id := objectlock.SplitPartName(path.Object)
 	return key == t.key || path.Object == t.key && !objectlock.IsUploadID(id) || strings.HasPrefix(path.Object, "\x00"+t.key+"\x00")
 }
@@ -140,7 +153,8 @@ func bucketOf(container string) string {
 	return bucket
 }
 
-// gate is the web.Gate of an S3 request, for the sub-requests that reach the auth filter.
+// gate is the web.Gate of an S3 request, for the sub-requests that reach the auth filter. For a sub-request in scope, the
+// policies have been evaluated with the operation, so Swift's ACLs remain to be checked. For any other, both are.
 func (a *authorizer) gate(ctx context.Context, req *web.Request, _ any, authorize web.Authorizer) *web.Response {
 	if req.Method == "TEST" {
 		return authorize(ctx, req)
@@ -156,7 +170,9 @@ func (a *authorizer) gate(ctx context.Context, req *web.Request, _ any, authoriz
 	return a.decideDeclared(ctx, req)
 }
 
-// decideDeclared decides about what a filter has declared that a sub-request in scope does to other keys, as legacy versioning does to its archive.
+// decideDeclared checks the side effects of a sub-request that is in scope. A filter can declare that the sub-request also
+// affects other keys, as when legacy versioning copies the old object to its archive. The authorization of the operation
+// does not cover those keys, so the policies are evaluated for them. It returns the denial, or nil.
 func (a *authorizer) decideDeclared(ctx context.Context, req *web.Request) *web.Response {
 	c := a.call
 	others := slices.DeleteFunc(slices.Clone(req.Declared), func(e effect.Effect) bool { return e.On.SameKey(req.Target()) })
@@ -169,7 +185,9 @@ func (a *authorizer) decideDeclared(ctx context.Context, req *web.Request) *web.
 // readsKey reports whether the client's request is a GET or HEAD of a key.
 func (c *call) readsKey() bool { return isRead(c.client.Method) && c.key != "" }
 
-// decideOutOfScope has the gate decide about a sub-request, given the decision of the ACLs.
+// decideOutOfScope evaluates the policies for a sub-request that the authorization of the operation does not cover, and
+// returns the denial or nil. authorize gives the decision of the ACLs. If a read follows a symlink, the client needs the
+// operation's own actions, such as GetObjectTagging, on the link's target.
 func (a *authorizer) decideOutOfScope(ctx context.Context, req *web.Request, authorize web.Authorizer) *web.Response {
 	c := a.call
 	effects := req.Effects()
@@ -187,7 +205,9 @@ func (a *authorizer) decideOutOfScope(ctx context.Context, req *web.Request, aut
 	return c.gate.CheckEffects(ctx, req, access.Attempt{Sender: c.identity(), Effects: effects, Signature: c.signatureValue}, authorize)
 }
 
-// authorizeSubrequest authorizes a sub-request of a trusted operation.
+// authorizeSubrequest takes the place of the auth filter for the sub-requests of a trusted operation, which a policy or
+// the S3 grants have allowed. A sub-request out of scope, such as one that follows a symlink, is left to the auth filter
+// after all, unless the grants extend to it. Even then a policy can deny it.
 func (a *authorizer) authorizeSubrequest(ctx context.Context, req *web.Request) *web.Response {
 	if a.inScope(req) {
 		return a.decideDeclared(ctx, req)
@@ -222,6 +242,8 @@ func (a *authorizer) grantsReach(req *web.Request, path swift.Path) bool {
 	case req.Source == staticwebSource && !a.policyAllowsRead(path):
 		return false
 	}
+	// checkRead is set if a policy has allowed the read, and the grants have not been checked. To reveal data of another
+	// object, either a policy must allow reading that object too, or the grants must allow the original read.
 	revealsData := !c.readsTags && (path.IsObject() || req.Method == http.MethodGet)
 	if revealsData && a.checkRead != nil && !a.policyAllowsRead(path) && a.checkRead() != nil {
 		return false

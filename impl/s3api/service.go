@@ -40,7 +40,8 @@ const maxBuckets = 10000
 // errPageFull stops a walk over a listing.
 var errPageFull = errors.New("enough")
 
-// listBuckets lists the containers whose names are valid bucket names.
+// listBuckets serves ListBuckets. It lists the account's containers, and omits those whose names are not valid bucket
+// names, those that an IAM user's policies hide, and, with check_bucket_owner, those of other owners.
 func (h *listingHandler) listBuckets() (*web.Response, error) {
 	c := h.call
 	prefix, given := c.query.Get("prefix"), c.query.Has("prefix")

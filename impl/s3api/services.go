@@ -23,12 +23,13 @@ type Services struct {
 
 // CompletionRecorder is the journaling filter.
 type CompletionRecorder interface {
-	// Completed records a CompleteMultipartUpload whose object an earlier attempt has stored. It returns nil, or the response
-	// that takes the place of the acknowledgement.
+	// Completed records a CompleteMultipartUpload whose object an earlier attempt has stored. It returns nil, or an error
+	// response that the client gets instead of the acknowledgement.
 	Completed(ctx context.Context, req *web.Request, key swift.Path, version, etag string) *web.Response
 }
 
-// hasTargets reports whether the proxy can have targets and listeners.
+// hasTargets reports whether the pipeline has the filters that notifications, listeners and replication need. A target is
+// a receiver of events or replicas that an administrator has registered.
 func (s *Services) hasTargets() bool { return s.IAM != nil && s.Notifier != nil }
 
 // Filter is the handler that New builds.

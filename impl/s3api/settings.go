@@ -44,8 +44,10 @@ type settings struct {
 	immutableParts func() bool
 }
 
-// readImmutableParts reads the option immutable_parts. Without it, parts have Swift's names only where
-// a Python proxy, which cannot complete other uploads, may serve the same buckets.
+// readImmutableParts reads the option immutable_parts, and returns a function that reports whether parts get immutable
+// names (see partGuard). A Python proxy cannot complete an upload with such parts. If the option is not set, they are
+// therefore used only where no Python proxy can serve the same buckets: with a strong policy, if TLS between nodes is
+// required, or in a managed cluster.
 func readImmutableParts(env *middleware.Env, opts *config.Section) func() bool {
 	if opts.String("immutable_parts", "") != "" {
 		chosen := opts.Bool("immutable_parts", false)

@@ -34,7 +34,9 @@ func (c *call) isStrong() bool {
 	return strong
 }
 
-// timestampAfter returns the current time, or a random timestamp shortly after newest.
+// timestampAfter returns the timestamp for a write that must supersede the one at newest. That is the current time if it
+// is late enough, and otherwise a random timestamp shortly after newest. It returns 503 if that would be too far ahead of
+// this proxy's clock.
 func (c *call) timestampAfter(newest swift.Timestamp) (swift.Timestamp, error) {
 	t, ok := quorum.After(newest, swift.TimestampOf(c.clock.Now()))
 	if !ok {
@@ -43,7 +45,8 @@ func (c *call) timestampAfter(newest swift.Timestamp) (swift.Timestamp, error) {
 	return t, nil
 }
 
-// newestTimestamp returns the timestamp that a write of an object must exceed.
+// newestTimestamp returns the timestamp that a write of the object p in a strong policy must exceed. The proxy app reports
+// it in the response to a HEAD.
 func (c *call) newestTimestamp(p swift.Path) (swift.Timestamp, error) {
 	r := c.uploadStore().NewRequest(http.MethodHead, p)
 	r.SetQuery(url.Values{"symlink": {"get"}, "multipart-manifest": {"get"}})
@@ -55,7 +58,8 @@ func (c *call) newestTimestamp(p swift.Path) (swift.Timestamp, error) {
 	return newest, nil
 }
 
-// objectTimestamp returns the timestamp for a new write of the request's key.
+// objectTimestamp returns the timestamp for the manifest that completes a multipart upload to the request's key. An import
+// chooses its own. In a strong policy the timestamp follows the key's last write; otherwise it is the current time.
 func (c *call) objectTimestamp() (swift.Timestamp, error) {
 	if !c.importedAt.IsZero() {
 		return c.importedAt, nil
@@ -67,17 +71,22 @@ func (c *call) objectTimestamp() (swift.Timestamp, error) {
 		return newest, err
 	}
 	t, err := c.timestampAfter(newest)
+	// In a versioned bucket the timestamp becomes the version ID, which must not be one that an upload in progress can
+	// have. Elsewhere a random offset keeps two proxies from storing different writes with one timestamp.
 	if c.isVersioned() {
 		return decision.Unstaged(t), err
 	}
 	return t.WithNonce(rand.Uint64()), err // see quorum.Stamp
 }
 
+// isVersioned reports whether the bucket is known to have a versions container: versioning is enabled or suspended.
 func (c *call) isVersioned() bool {
 	return info.Container(c.ctx, c.next, c.client, c.account(), c.bucket).VersionsContainer() != ""
 }
 
-// partTimestamp returns the timestamp for a new attempt at a part.
+// partTimestamp returns the timestamp for a new upload of a part. Of several uploads with one part number, the newest
+// counts. In a strong policy the timestamp therefore follows those of all earlier ones, whether they have Swift's name or
+// an immutable one.
 func (c *call) partTimestamp(u *upload, number int64) (swift.Timestamp, error) {
 	if strong, err := c.checkStrong(); !strong {
 		return swift.TimestampOf(c.clock.Now()), err

@@ -14,7 +14,8 @@ import (
 	"apus/impl/web"
 )
 
-// uploadStore returns the store of upload records, whose sub-requests need no rights of the client.
+// uploadStore returns the store of upload records, whose sub-requests need no rights of the client. Its listings are
+// marked as incidental, so that the ratelimit filter does not count them.
 func (c *call) uploadStore() *multipart.Store {
 	store := multipart.NewStore(c.next, c.client, source, c.clock, c.policies)
 	newRequest := store.NewRequest
@@ -33,8 +34,9 @@ func (c *call) checkBucket() error {
 	return c.doDiscard(c.request(http.MethodHead, c.bucket, ""))
 }
 
-// checkWritable returns an error if a later filter would refuse the client's write because of the
-// state of its account. Its sub-request does not reach storage.
+// checkWritable returns an error if a later filter would refuse the client's write because its account is read-only or
+// blacklisted. It serves operations that first write to an internal account, where those filters would not stop them. Its
+// sub-request does not reach storage.
 func (c *call) checkWritable() error {
 	if err := c.identify(); err != nil {
 		return err
@@ -53,8 +55,9 @@ func (c *call) checkWritable() error {
 // maxManifest limits how much of a manifest is read.
 const maxManifest = 16 << 20
 
-// manifestOf lists the parts of the object whose header is given, optionally from the newest replica.
-// It returns PreconditionFailed if it finds another object.
+// manifestOf returns the segments of a static large object. object is the header from an earlier HEAD of the key and
+// version. If the manifest belongs to another write than that header, as after an overwrite, manifestOf returns
+// PreconditionFailed. With newest, it reads the newest replica.
 func (c *call) manifestOf(key string, version url.Values, object http.Header, newest bool) ([]manifestPart, error) {
 	return c.manifestIn(c.bucket, key, version, object, newest)
 }
@@ -162,6 +165,7 @@ func (c *call) eachRow(container string, query map[string]string, do func(listin
 	}
 }
 
+// headVersion is headNewest with a majority read for background work, and without one for a client's request.
 func (c *call) headVersion(key string, query url.Values) (*web.Response, error) {
 	return c.headNewest(key, query, c.background)
 }
@@ -174,7 +178,8 @@ func withoutSegments(query url.Values) url.Values {
 	return own
 }
 
-// headNewest reads the newest replica of an object or version, optionally as a majority read.
+// headNewest sends a HEAD with X-Newest for an object of the bucket, or for the version that query selects. With majority,
+// a majority of the replicas must respond. The response has already been discarded.
 func (c *call) headNewest(key string, query url.Values, majority bool) (*web.Response, error) {
 	r := c.request(http.MethodHead, c.bucket, key)
 	r.SetQuery(query)

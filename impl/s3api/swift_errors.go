@@ -37,8 +37,9 @@ const (
 // maxErrorBody limits how much of a Swift error body is read.
 const maxErrorBody = 64 << 10
 
-// translateError returns the S3 error for an unsuccessful Swift response. It finishes the
-// response.
+// translateError returns the S3 error for the unsuccessful response to the sub-request r, which addressed path. It
+// finishes the response. An error in the client's body takes precedence, because it explains why the sub-request failed.
+// Next come the headers with which filters mark specific refusals, and then the status.
 func (c *call) translateError(r *web.Request, path swift.Path, resp *web.Response) error {
 	text, _, _ := resp.ReadUpTo(maxErrorBody) // the text is optional
 	resp.Abandon()
@@ -170,6 +171,7 @@ func (c *call) notFoundError(r *web.Request, path swift.Path) *s3err.Error {
 	switch {
 	case path.IsAccount():
 		return c.unauthenticatedError()
+	// The PUT of an object gets 404 only if the container is missing, unless If-Match requires the object to exist.
 	case path.IsContainer(), r.Method == http.MethodPut && r.Header.Get(swift.BackendIfMatch) == "":
 		return noBucket
 	}

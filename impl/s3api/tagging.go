@@ -89,6 +89,7 @@ func (h *taggingHandler) deleteTagging() (*web.Response, error) {
 	return h.setTags(nil, http.StatusNoContent)
 }
 
+// setTags replaces the tags of the request's bucket, object or version, and returns an empty response with status.
 func (h *taggingHandler) setTags(list tags.List, status int) (*web.Response, error) {
 	if h.call.key == "" {
 		return h.config.writeSetting(containerTags, list.Encode(), status)

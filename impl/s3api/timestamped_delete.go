@@ -8,8 +8,9 @@ import (
 	"apus/impl/swift"
 )
 
-// deleteUnlessWritten deletes a current object, and reports whether it did. since has the timestamp or the
-// position that makes the deletion fail if the object has been overwritten or deleted since it was read.
+// deleteUnlessWritten deletes a current object that a lifecycle pass has read, unless it has been overwritten or deleted
+// since, and reports whether it did. since holds the header of the DELETE that ensures this: either an X-Timestamp that
+// loses to later writes, or the position that the key's record had at the read (versioning.PositionHeader).
 func (rm *objectRemover) deleteUnlessWritten(key string, since http.Header) (bool, error) {
 	c := rm.call.detached()
 	release, err := trackParts(c, key, nil)
@@ -30,10 +31,12 @@ func (rm *objectRemover) deleteUnlessWritten(key string, since http.Header) (boo
 // maxWriteDuration exceeds Swift's default limit on the duration of an upload.
 const maxWriteDuration = 25 * time.Hour
 
-// timestampBeforeWrites returns the timestamp for deleting an object last written at seen,
-// older than any upload in progress. It records the time of the deletion, from which apus
-// counts reclaim_age. Python nodes count from the timestamp itself, so it is no older than
-// necessary.
+// timestampBeforeWrites returns the timestamp for the deletion of an object that was last written at seen. An upload has
+// the timestamp of its start, so a tombstone with the current time would also supersede uploads that are still in
+// progress. The tombstone is therefore backdated to just after seen, but by no more than maxWriteDuration.
+//
+// The limit is for Python nodes, which count reclaim_age from the timestamp itself, and would forget an older tombstone
+// too soon. apus counts from the real time of the deletion, which the result also records.
 func timestampBeforeWrites(seen, now swift.Timestamp) swift.Timestamp {
 	if at := swift.TimestampOf(now.Time().Add(-maxWriteDuration)); at.After(seen) {
 		seen = at

@@ -17,8 +17,8 @@ import (
 // "algorithm type".
 const uploadChecksumSysmeta = objectSysmeta + "Checksum-Of-Upload"
 
-// setUploadChecksum validates the requested checksum algorithm and type, and stores them in
-// the marker.
+// setUploadChecksum validates the checksum algorithm and type that CreateMultipartUpload requests, and adds them to r, the
+// PUT of the upload's marker.
 func (h *multipartHandler) setUploadChecksum(r *web.Request) error {
 	algorithm, err := h.sums.requestedAlgorithm()
 	if err != nil {
@@ -39,7 +39,8 @@ func (h *multipartHandler) setUploadChecksum(r *web.Request) error {
 	return nil
 }
 
-// echoUploadChecksum repeats the algorithm and type in the response.
+// echoUploadChecksum repeats the algorithm and type that the marker's PUT r stores in the response to
+// CreateMultipartUpload.
 func echoUploadChecksum(r *web.Request, resp *web.Response) {
 	if algorithm, kind, ok := strings.Cut(r.Header.Get(uploadChecksumSysmeta), " "); ok {
 		resp.Header.Set(checksumAlgorithmHeader, strings.ToUpper(algorithm))
@@ -47,9 +48,11 @@ func echoUploadChecksum(r *web.Request, resp *web.Response) {
 	}
 }
 
-// partAlgorithm returns the algorithm for a part that arrives without a checksum, or "". ofSource
-// is that of a copied part's source. The checksums of the parts give that of the whole object, which the
-// upload's record holds unencrypted. An encrypted part therefore gets only one that the client has requested.
+// partAlgorithm returns the algorithm with which to compute the checksum of a part that arrives without one, or "". For
+// UploadPartCopy, ofSource is the algorithm of the source's checksum.
+//
+// With encryption, only an algorithm that the client has requested for the upload is used. The checksums of the parts
+// yield the checksum of the whole object, which the upload's record would hold unencrypted.
 func (s *checksummer) partAlgorithm(u *upload, ofSource string) string {
 	algorithm, _, _ := strings.Cut(u.header.Get(uploadChecksumSysmeta), " ")
 	if s.call.encrypts {
@@ -94,6 +97,8 @@ func (s *checksummer) addPartChecksums(rows []partRow, algorithm string) error {
 // object. They do not describe the request body.
 type expectedObject struct{ sum, kind, size string }
 
+// takeExpectedObject parses the headers of CompleteMultipartUpload that describe the whole object. It removes the
+// x-amz-checksum-<algorithm> header from h, because that would otherwise be verified against the request body.
 func takeExpectedObject(h http.Header) (p expectedObject, err error) {
 	for name := range h {
 		algorithm, ok := strings.CutPrefix(name, checksumHeaderPrefix)
@@ -110,11 +115,13 @@ func takeExpectedObject(h http.Header) (p expectedObject, err error) {
 	return p, nil
 }
 
-// completedChecksum returns the checksum of the completed object and, if it has one, its size.
-// It verifies the values that the client declares for the object and its parts.
+// completedChecksum returns the checksum of the completed object as "algorithm=value", and the object's size. Both are
+// zero if the object gets no checksum. It verifies the values that the client declares for the object and its parts, for
+// which it may send a HEAD for each part.
 func (h *completeHandler) completedChecksum(u *upload, pieces []manifestPart) (sum string, size int64, err error) {
 	algorithm, kind, _ := strings.Cut(u.header.Get(uploadChecksumSysmeta), " ")
 	want, value, _ := payload.SplitSum(h.expected.sum)
+	// If the upload was created without an algorithm, use that of the declared checksum, or else the parts' default.
 	if algorithm == "" && h.expected.sum != "" {
 		kind, _ = payload.KindOf(want, h.expected.kind)
 		if h.expected.kind == "" && kind == payload.Composite && !strings.Contains(value, "-") {

@@ -43,7 +43,9 @@ func (c *call) inheritUploadConditions(u *upload) error {
 	return nil
 }
 
-// checkRepeatedConditions refuses a condition that the upload lacks, in a step that cannot evaluate any.
+// checkRepeatedConditions checks If-Match and If-None-Match in UploadPart, ListParts and AbortMultipartUpload, which
+// cannot evaluate them. Some clients send the conditions of CreateMultipartUpload with every step, and the completion
+// evaluates those. Any other condition would have no effect, so it is refused.
 func (c *call) checkRepeatedConditions(u *upload) error {
 	for _, name := range etagConditions {
 		if v := c.header.Get(name); u.hasMarker && v != "" && v != u.header.Get(conditionSysmeta+name) {
@@ -53,7 +55,9 @@ func (c *call) checkRepeatedConditions(u *upload) error {
 	return nil
 }
 
-// checkRepeatedHeaders refuses a part or a completion that describes the object otherwise than CreateMultipartUpload has.
+// checkRepeatedHeaders checks the headers of UploadPart or CompleteMultipartUpload that describe the object, such as its
+// metadata, tags and ACL. They take effect only in CreateMultipartUpload, but some clients repeat them with every step. It
+// returns an error if one differs from what the upload's marker has, rather than ignore it.
 func (h *multipartHandler) checkRepeatedHeaders(u *upload) error {
 	c := h.call
 	canned := c.header.Get("X-Amz-Acl")
@@ -77,6 +81,7 @@ func (h *multipartHandler) checkRepeatedHeaders(u *upload) error {
 		if !u.hasMarker || !c.hasHeader(attribute.sent) {
 			continue
 		}
+		// This request is never sent. It collects the headers that CreateMultipartUpload would store, for the comparison.
 		r := c.request(http.MethodPut, u.Container, u.Marker().Object)
 		r.Header = http.Header{}
 		if err := attribute.set(r); err != nil {

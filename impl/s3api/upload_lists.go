@@ -50,8 +50,9 @@ const (
 	classParameter     = "s3_class="
 )
 
-// setListingParameters records what ListMultipartUploads reports in the listing entry of the
-// marker r.
+// setListingParameters records what ListMultipartUploads reports about an upload in the listing row of its marker, so that
+// the listing needs no HEAD for each upload. r is the marker's PUT. The values are parameters of the row's hash, as in
+// "<MD5>; s3_by=alice; s3_class=REDUCED_REDUNDANCY".
 func (h *multipartHandler) setListingParameters(r *web.Request) {
 	hash := swift.EmptyMD5 + "; " + initiatorParameter + url.QueryEscape(h.call.requester().displayName())
 	if list, err := storedGrants(r.Header.Get(uploadGrants), ""); err == nil && list.Owner != "" && list.Owner != h.call.requester().owner() {
@@ -66,8 +67,8 @@ func (h *multipartHandler) setListingParameters(r *web.Request) {
 	r.Header.Set(listingOverride, hash)
 }
 
-// initiatorAndOwner returns the initiator and owner of an upload. Python proxies do not record
-// them, so they default to the requester.
+// initiatorAndOwner returns the initiator and owner of an upload, given the hash that setListingParameters has built.
+// Python proxies do not record them, so they default to the requester.
 func (h *multipartHandler) initiatorAndOwner(hash string) (initiator, owner user) {
 	initiator = h.call.requester().xmlUser()
 	if name := hashParameter(hash, initiatorParameter); name != "" {
@@ -80,6 +81,7 @@ func (h *multipartHandler) initiatorAndOwner(hash string) (initiator, owner user
 	return initiator, owner
 }
 
+// hashParameter returns the value of a parameter in the hash of a marker's listing row, or "". name includes the "=".
 func hashParameter(hash, name string) string {
 	for part := range strings.SplitSeq(hash, ";") {
 		if v, is := strings.CutPrefix(strings.TrimSpace(part), name); is {
@@ -133,7 +135,8 @@ func (h *multipartHandler) listParts() (*web.Response, error) {
 	return xmlResponse(doc)
 }
 
-// parts returns the newest attempt at each part with a number above marker, for at least the first n.
+// parts returns the parts of an upload whose numbers are above marker, in numeric order: at least the first n, if there
+// are so many. Of a part that was uploaded more than once, it returns only the newest upload.
 func (m *uploadManager) parts(u *upload, marker int64, n int) (out []partRow, err error) {
 	c := m.call
 	if !u.hasMarker && u.record.Stored() { // the object may have been deleted since
@@ -162,7 +165,8 @@ func newestFirst(parts []multipart.Part) []multipart.Part {
 	return parts
 }
 
-// lister reads listings that are returned to the client, with the client's rights.
+// lister returns a Lister for listings that are returned to the client. Unlike the sub-requests of uploadStore, its own
+// have only the client's rights.
 func (m *uploadManager) lister() multipart.Lister {
 	store := m.call.uploadStore()
 	store.NewRequest = func(method string, p swift.Path) *web.Request { return m.call.request(method, p.Container, p.Object) }

@@ -27,7 +27,8 @@ func (m *uploadManager) detached() *uploadManager {
 	return &own
 }
 
-// loadPartsSuffix determines the bucket's parts container, for requests that involve parts.
+// loadPartsSuffix sets m.partsSuffix from the bucket's settings. It does so only for the requests that need the parts
+// container: the multipart operations and DeleteBucket.
 func (m *uploadManager) loadPartsSuffix() error {
 	c := m.call
 	deletesBucket := c.client.Method == http.MethodDelete && c.key == ""
@@ -55,8 +56,8 @@ func (m *uploadManager) partContainers() []string {
 	return slices.Compact([]string{m.segmentsContainer(), m.call.bucket + uploadsSuffix})
 }
 
-// namesPartsImmutably reports whether the option or the bucket's object lock requires
-// immutable part names.
+// namesPartsImmutably reports whether the option immutable_parts or the bucket's object lock requires immutable part
+// names, with which a repeated UploadPart cannot overwrite a part; see partGuard.
 func (m *uploadManager) namesPartsImmutably() bool {
 	return m.call.immutableParts() || m.partsSuffix != ""
 }
@@ -96,7 +97,9 @@ func (m *uploadManager) uploadWithID(id string) multipart.Upload {
 	return multipart.Upload{Account: c.account(), Bucket: c.bucket, Key: c.key, ID: id, Container: m.segmentsContainer()}
 }
 
-// openUpload writes the record of a new upload, so that the collector knows of it, then its marker.
+// openUpload writes the record of a new upload, and then sends marker, the PUT of its marker. The record comes first so
+// that the collector, which deletes unused parts, knows of every upload that has a marker. In a strong policy both get the
+// bucket's generation, so that the deletion of the bucket ends the upload.
 func (m *uploadManager) openUpload(id string, marker *web.Request, bucket *info.ContainerInfo) error {
 	c := m.call
 	now := c.clock.Now()
@@ -122,7 +125,9 @@ func (m *uploadManager) openUpload(id string, marker *web.Request, bucket *info.
 	return err
 }
 
-// lookUpUpload reads the record and the marker of the requested upload.
+// lookUpUpload reads the record and the marker of the requested upload. Either may be missing, which is no error: a Python
+// proxy writes no record, and a completed or aborted upload has no marker. The caller must check u.hasMarker and the state
+// of u.record.
 func (m *uploadManager) lookUpUpload() (*upload, error) {
 	c := m.call
 	bucket, err := c.container(c.bucket)
@@ -173,7 +178,7 @@ func (c *call) loadRecord(u multipart.Upload) (*multipart.Record, error) {
 	return record, err
 }
 
-// findUpload is lookUpUpload for an upload that is open or has been completed.
+// findUpload is like lookUpUpload, but returns NoSuchUpload unless the upload is open or has been completed.
 func (m *uploadManager) findUpload() (*upload, error) {
 	c := m.call
 	u, err := m.lookUpUpload()
@@ -185,7 +190,8 @@ func (m *uploadManager) findUpload() (*upload, error) {
 	case u.hasMarker, u.record.State == multipart.Completed:
 		return u, nil
 	}
-	// A Python proxy or an earlier release may have completed it.
+	// There is no marker, and no record of a completion. A Python proxy or an earlier release may have completed the
+	// upload without one. If the object has the upload's ID, the completed record is reconstructed from its header.
 	r := c.request(http.MethodHead, c.bucket, c.key)
 	info.RequireMajority(r)
 	resp, err := c.do(r)

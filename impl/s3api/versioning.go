@@ -19,8 +19,9 @@ import (
 // supportsVersioning reports whether the pipeline has object versioning.
 func (f *filter) supportsVersioning() bool { return f.capabilities()["object_versioning"] != nil }
 
-// versionOf returns the id under which the version that a response describes is stored: a timestamp,
-// which the null version also has once it is archived, or "null" for a plain object.
+// versionOf returns the ID under which the version with the header h is stored. For a version in the versions container
+// that is a timestamp, even if clients know it as the null version. For an object that is stored directly under its key,
+// it is "null".
 func versionOf(h http.Header) string { return cmp.Or(h.Get(versioned.StoredIDHeader), "null") }
 
 // versioningHandler serves GetBucketVersioning and PutBucketVersioning. For other operations it
@@ -30,8 +31,11 @@ type versioningHandler struct {
 	config *bucketConfig
 }
 
-// getBucketVersioning returns the versioning status, which is empty if versioning was never
-// enabled.
+// getBucketVersioning returns the versioning status, which is empty if versioning was never enabled.
+//
+// Replication also uses this operation to check a destination, and sends the ID of its source bucket in ReplicaHeader. The
+// request is refused if that is this very bucket. Otherwise the same header in the response tells whether replicas keep
+// their version IDs here.
 func (h *versioningHandler) getBucketVersioning() (*web.Response, error) {
 	c := h.call
 	if err := c.doDiscard(c.request(http.MethodHead, c.bucket, "")); err != nil { // checks read access
@@ -96,7 +100,8 @@ func (h *versioningHandler) putBucketVersioning() (*web.Response, error) {
 	return web.Empty(http.StatusOK), nil
 }
 
-// addVersionID adds the requested version to a sub-request's query.
+// addVersionID adds the request's versionId, if it has one, to a sub-request's query. It returns an error if the bucket
+// cannot have such a version.
 func (h *versioningHandler) addVersionID(query url.Values) error {
 	c := h.call
 	id, given := c.query["versionId"]
@@ -111,8 +116,9 @@ func (h *versioningHandler) addVersionID(query url.Values) error {
 	return err
 }
 
-// maskSettingsError returns an error that reveals the existence or the settings of a bucket only to a client that may read
-// the object. Swift's ACLs apply only to sub-requests, so other clients get the error of one.
+// maskSettingsError keeps err, an error that reveals the existence or the settings of a bucket, from a client that may not
+// read the object. Swift's ACLs are checked only in sub-requests, and err may have arisen before any was sent. So it sends
+// a HEAD of the object with the client's rights, and returns the error of that instead, unless it is NoSuchKey.
 func (c *call) maskSettingsError(err error, object resourceRef) error {
 	if err == nil || c.trusted || c.swiftOwner {
 		return err
