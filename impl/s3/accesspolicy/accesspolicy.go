@@ -73,7 +73,8 @@ const (
 // Policy is a parsed policy.
 type Policy struct {
 	statements []statement
-	// bound holds the IDs of the IAM users and roles that the principals named when the policy was stored.
+	// bound holds the unique IDs of the IAM users and roles that the policy's Principal elements named at the time when
+	// the policy was stored. See Bind and statement.appliesTo.
 	bound []string
 	// rights are those of the caller; see For.
 	rights *Rights
@@ -97,7 +98,7 @@ type Request struct {
 	// Reason is set by a decision to deny, such as `statement 2 ("NoLogs") of the bucket policy denies it`.
 	Reason string
 
-	// optimistic resolves all doubts in the principal's favor; see Possible.
+	// optimistic makes unknown values count in the principal's favor, and not against it; see Possible.
 	optimistic bool
 }
 
@@ -115,7 +116,8 @@ type statement struct {
 type patterns struct {
 	list []pattern
 	not  bool
-	// listens reports that a pattern other than "s3:List*" matches the action listen.
+	// listens reports that the list has a pattern, other than "s3:List*", that matches s3:ListenBucketNotification. See
+	// the constant listen.
 	listens bool
 }
 
@@ -123,13 +125,18 @@ func (p *patterns) match(text []rune, vars variables) bool {
 	return p.not != slices.ContainsFunc(p.list, func(one pattern) bool { return one.matchRunes(text, vars) })
 }
 
-// matchPrefix is match for the texts that begin with prefix: for all of them, or else for any. If only several
-// patterns together match all, it errs towards false for all and towards true for any.
+// matchPrefix is like match, but asks about the whole set of texts that begin with prefix. If all is set, it reports
+// whether p matches every such text, and otherwise whether p matches at least one.
+//
+// It looks at one pattern at a time, so it misses the case that only several patterns together cover the set. It may
+// then return false although all texts match, or true although none does.
 func (p *patterns) matchPrefix(prefix []rune, all bool, vars variables) bool {
 	return p.not != slices.ContainsFunc(p.list, func(one pattern) bool {
+		// For a negated list the question is reversed: all texts match it if no pattern matches any of them.
 		if all == p.not {
 			return one.matchesAnyWith(prefix, vars)
 		}
+		// A pattern that matches the prefix and ends in * also matches every longer text.
 		return len(one.runes) > 0 && one.runes[len(one.runes)-1] == anyText && one.matchRunes(prefix, vars)
 	})
 }
@@ -173,7 +180,8 @@ func (p *Policy) Decide(r *Request) (Decision, error) {
 	return d, nil
 }
 
-// findDeny returns the first Deny that applies, which is then the last statement evaluated.
+// findDeny returns the first Deny statement that applies, from p, the caller's own policies or the session policy, or
+// nil. It evaluates nothing after that statement, so e.unknownKey still refers to it when Decide words the reason.
 func (e *evaluation) findDeny(p *Policy, rights Rights) *statement {
 	if s := e.find(true, p); s != nil {
 		return s
@@ -183,7 +191,8 @@ func (e *evaluation) findDeny(p *Policy, rights Rights) *statement {
 	return e.find(true, rights.Session)
 }
 
-// find returns the first Deny, or Allow, that applies. Policies may be nil.
+// find returns the first statement of the policies that applies to the request, or nil. It looks only at Deny
+// statements if deny is set, and otherwise only at Allow statements. It skips nil policies.
 func (e *evaluation) find(deny bool, policies ...*Policy) *statement {
 	for _, p := range policies {
 		for i := 0; p != nil && i < len(p.statements); i++ {
@@ -195,7 +204,8 @@ func (e *evaluation) find(deny bool, policies ...*Policy) *statement {
 	return nil
 }
 
-// DenyAll returns a policy that denies every action to every principal.
+// DenyAll returns a policy that denies every action to every principal. It stands in for a stored policy that cannot be
+// parsed.
 func DenyAll() *Policy {
 	all := patterns{list: []pattern{compile("*", true, false)}}
 	return &Policy{statements: []statement{{name: "an unreadable policy", deny: true, principals: principals{everyone: true}, actions: all, resources: all}}}
@@ -244,6 +254,8 @@ type evaluation struct {
 // quadratic time in the worst case, and DeleteObjects repeats the decision for each key.
 const maxSteps = 64 << 20
 
+// charge adds steps to the matching work of the client's request, and reports whether the evaluation may go on. Beyond
+// maxSteps it sets e.err, which makes Decide fail.
 func (e *evaluation) charge(steps int) bool {
 	if e.steps.Add(int64(steps)) > maxSteps && e.err == nil {
 		e.err = s3err.AccessDenied.WithMessage("The bucket's policy takes too long to evaluate for this request.")
@@ -255,18 +267,24 @@ func (e *evaluation) charge(steps int) bool {
 // control some of them, and the time to match grows with their length.
 const maxExpanded = 32 << 10
 
-// listen is an action of MinIO that shows the metadata of objects. A policy that was written for Amazon does not mean it by "s3:List*".
+// listen is an action of MinIO that streams a bucket's events, which include the metadata of objects. Its name happens
+// to match "s3:List*", but the author of a policy for Amazon did not mean to allow it by that pattern.
 const listen = "s3:listenbucketnotification"
 
+// applies reports whether the action, the resource and all conditions of s match the request. The caller checks the
+// principal. applies also makes s the current statement of e.
 func (e *evaluation) applies(s *statement) bool {
 	e.statement, e.unknownKey = s, ""
 	hasAction := s.actions.match(e.action, e)
+	// "s3:List*" must not permit the action listen, either as the Action of an Allow or as the NotAction of a Deny.
 	if e.isListen && s.deny == s.actions.not { // the patterns name what the statement leaves allowed
 		hasAction = s.actions.listens != s.actions.not
 	}
 	return hasAction && e.hasResource(s) && !slices.ContainsFunc(s.conditions, func(c condition) bool { return !e.holds(&c) })
 }
 
+// hasResource reports whether the Resource or NotResource of s matches the request. If the request stands for all keys
+// with a prefix, an Allow must match all of them and a Deny at least one. Possible reverses that.
 func (e *evaluation) hasResource(s *statement) bool {
 	if e.negated = s.resources.not; e.Prefix {
 		return s.resources.matchPrefix(e.resource, !e.appliesInDoubt(), e)
@@ -274,11 +292,17 @@ func (e *evaluation) hasResource(s *statement) bool {
 	return s.resources.match(e.resource, e)
 }
 
-// appliesInDoubt reports whether the statement applies if that depends on an unknown value, or on the rest of a key.
+// appliesInDoubt reports whether the current statement counts as applying when that cannot be determined, because it
+// depends on an unknown value or on the part of a key after a prefix. To be safe, a Deny then applies and an Allow does
+// not. For Possible it is the other way round.
 func (e *evaluation) appliesInDoubt() bool { return e.statement.deny != e.optimistic }
 
+// unknownMatches reports whether a pattern with an unknown variable counts as matching. It chooses the result with
+// which the statement follows appliesInDoubt, so the result is inverted in a negated element such as NotResource.
 func (e *evaluation) unknownMatches() bool { return e.appliesInDoubt() != e.negated }
 
+// values returns the request's values for a condition key. known is false if they cannot be determined, and the key is
+// then recorded in e.unknownKey. Any other failure is recorded in e.err, which makes Decide fail.
 func (e *evaluation) values(key string) (values []string, known bool) {
 	if e.err != nil {
 		return nil, true
@@ -292,7 +316,8 @@ func (e *evaluation) values(key string) (values []string, known bool) {
 	return values, true
 }
 
-// variable returns the expansion of ${key}, which must have a single value.
+// variable returns the text that replaces ${key}. A key with several values counts as absent, unless they are spellings
+// of one name (see hasSpellings), in which case the first is used. Beyond maxExpanded, variable sets e.err.
 func (e *evaluation) variable(key string) (string, presence) {
 	values, known := e.values(key)
 	if !known {

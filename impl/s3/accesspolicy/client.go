@@ -10,8 +10,8 @@ import (
 	"apus/impl/web"
 )
 
-// ClientValue returns the values of a condition key that describes the principal or its connection.
-// ok is false for other keys.
+// ClientValue returns the values of a condition key that describes the principal, its connection or the current time.
+// key is in lower case. ok is false for all other keys, which the caller must look up itself.
 func ClientValue(key string, p Principal, req *web.Request, now time.Time) (values []string, ok bool, err error) {
 	switch key {
 	case "aws:currenttime":

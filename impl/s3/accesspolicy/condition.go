@@ -11,7 +11,8 @@ import (
 	"apus/impl/s3/s3err"
 )
 
-// condition is one key of one operator.
+// condition is one comparison in a Condition element: an operator, a key and the values to compare with, as in
+// {"StringLike": {"s3:prefix": ["a/*", "b/*"]}}. An operator with several keys gives one condition for each.
 type condition struct {
 	key      string
 	operator string // without quantifier prefix, IfExists suffix or negation
@@ -53,6 +54,7 @@ var negations = map[string]string{
 	"ArnNotEquals": "ArnEquals", "ArnNotLike": "ArnLike",
 }
 
+// conditions parses a Condition element, which has the form {OPERATOR: {KEY: VALUES, …}, …}.
 func (r *parser) conditions(n *node) (out []condition, err error) {
 	if n.kind != kindObject {
 		return nil, malformed("Condition must be an object")
@@ -79,6 +81,8 @@ func (r *parser) conditions(n *node) (out []condition, err error) {
 	return out, nil
 }
 
+// readOperator parses the name of an operator, such as "ForAnyValue:StringNotLikeIfExists". It returns a condition that
+// still lacks its key and its values.
 func readOperator(name string) (c condition, err error) {
 	text := name
 	for prefix, q := range map[string]quantifier{"ForAnyValue:": forAny, "ForAllValues:": forAll} {
@@ -101,6 +105,7 @@ func readOperator(name string) (c condition, err error) {
 	return c, nil
 }
 
+// values parses the value or list of values in n for the operator of c, and appends them to c.values.
 func (r *parser) values(c *condition, n *node) error {
 	list, err := n.scalars()
 	if err != nil {
@@ -119,8 +124,8 @@ func (r *parser) values(c *condition, n *node) error {
 	return nil
 }
 
-// holds reports whether the request satisfies the condition. A negated condition holds if the
-// key is absent. If its value is unknown, the condition holds only in a Deny.
+// holds reports whether the request satisfies the condition. If the value of the key is unknown, appliesInDoubt
+// decides, so the condition normally holds in a Deny and not in an Allow.
 func (e *evaluation) holds(c *condition) bool {
 	got, known := e.values(c.key)
 	if !known {
@@ -134,7 +139,9 @@ func (e *evaluation) holds(c *condition) bool {
 	case c.operator == "Null":
 		return matches(strconv.FormatBool(len(got) == 0))
 	case len(got) == 0:
+		// As at Amazon, an absent key satisfies …IfExists, ForAllValues, and a negated operator without a quantifier.
 		return c.optional || c.set == forAll || c.set == single && c.negated
+	// Several names for one thing count as a single value, so the quantifier is ignored.
 	case hasSpellings(c.key):
 	case c.set == forAll:
 		return !slices.ContainsFunc(got, func(text string) bool { return matches(text) == c.negated })
@@ -153,7 +160,8 @@ func stringMatcher(operator, text string, vars bool) (func(string, variables) bo
 	return p.match, nil
 }
 
-// orderSatisfies reports whether a comparison result satisfies the operator.
+// orderSatisfies reports whether a numeric or date operator holds. order is negative, zero or positive if the request's
+// value is less than, equal to or greater than the policy's.
 func orderSatisfies(operator string, order int) bool {
 	switch {
 	case strings.HasSuffix(operator, "LessThan"):
@@ -246,8 +254,8 @@ func ipMatcher(_, text string, _ bool) (func(string, variables) bool, error) {
 	}, nil
 }
 
-// arnMatcher compares the six parts of an ARN separately, so that a wildcard cannot span
-// parts.
+// arnMatcher returns the matcher for ArnEquals and ArnLike. It compares the six colon-separated parts of an ARN one by
+// one, so that a wildcard cannot span parts.
 func arnMatcher(_, text string, vars bool) (func(string, variables) bool, error) {
 	const parts = 6
 	whole := compile(text, true, vars)

@@ -40,6 +40,8 @@ func malformed(format string, args ...any) error {
 	return s3err.MalformedPolicy.WithMessage(format, args...)
 }
 
+// readJSON parses a policy into nodes. It checks the syntax of the whole text first, so that it can report where an
+// error is.
 func readJSON(text []byte) (*node, error) {
 	if !utf8.Valid(text) {
 		return nil, malformed("Policies must be valid JSON in UTF-8")
@@ -63,6 +65,7 @@ func syntaxError(text []byte, err *json.SyntaxError) error {
 	return malformed("Policies must be valid JSON: line %d, column %d: %v", line, column, err)
 }
 
+// readNode reads the next JSON value, which may have at most depth levels. Numbers and booleans become text.
 func readNode(d *json.Decoder, depth int) (*node, error) {
 	token, err := d.Token()
 	if err != nil || depth == 0 {
@@ -118,6 +121,7 @@ func readObject(d *json.Decoder, depth int) (*node, error) {
 	return n, n.end(d)
 }
 
+// end consumes the closing bracket of a list or an object.
 func (n *node) end(d *json.Decoder) error {
 	if _, err := d.Token(); err != nil {
 		return malformed("Policies must be valid JSON")

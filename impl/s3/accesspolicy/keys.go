@@ -30,10 +30,13 @@ var absentKeys = set(
 	"s3:AccessPointNetworkOrigin s3:DataAccessPointAccount s3:DataAccessPointArn",
 )
 
-// serviceKey matches the keys that are not PROVIDER:CLAIM. A provider's host may be followed by a port.
+// serviceKey matches the condition keys of services, such as "s3:prefix", as opposed to the claims of an OIDC provider,
+// which have the form PROVIDER:CLAIM. No digit may follow the colon, because "ldap:8443:sub" names a host with a port.
 var serviceKey = regexp.MustCompile(`^(aws|iam|jwt|kms|ldap|s3|saml|sts):\D`)
 
-// lookUp returns the values of a key in a kind of policy.
+// lookUp returns the request's values for a condition key, none if the key is absent, or ErrUnknown. in is the kind of
+// policy that has the key. It matters for the claims of an OIDC provider: a trust policy gets them from Request.Value,
+// whereas other policies see only the claims that the principal's session has kept.
 func (r *Request) lookUp(key string, in attachedTo) ([]string, error) {
 	switch {
 	case keys[key], isTag(key), r.Service != "" && isTagOfIAM(key):
@@ -54,7 +57,8 @@ func (r *Request) lookUp(key string, in attachedTo) ([]string, error) {
 	return r.Principal.Web.claim(key)
 }
 
-// claim returns the value of a key PROVIDER:CLAIM in a session, which keeps only two claims.
+// claim returns the value of a key PROVIDER:CLAIM, such as "id.example.com:sub". A session keeps only the claims sub
+// and aud of its own provider, so claim returns ErrUnknown for every other key.
 func (w WebIdentity) claim(key string) ([]string, error) {
 	switch name, _ := ClaimName(key, w.Provider); {
 	case name == "sub" && w.Subject != "":
@@ -65,7 +69,8 @@ func (w WebIdentity) claim(key string) ([]string, error) {
 	return nil, ErrUnknown
 }
 
-// ClaimName returns the claim, in lower case, if a key is PROVIDER:CLAIM. A slash may follow the provider's name, as it does in some issuers.
+// ClaimName returns CLAIM in lower case, if key is PROVIDER:CLAIM for the given OIDC provider. It also accepts
+// PROVIDER/:CLAIM, because the URLs of some issuers end in a slash.
 func ClaimName(key, provider string) (name string, ok bool) {
 	for _, separator := range [...]string{":", "/:"} {
 		if name, ok := strings.CutPrefix(strings.ToLower(key), strings.ToLower(provider)+separator); ok {
@@ -75,6 +80,7 @@ func ClaimName(key, provider string) (name string, ok bool) {
 	return "", false
 }
 
+// isTag reports whether a condition key names a tag of an S3 object, such as "s3:existingobjecttag/team".
 func isTag(key string) bool {
 	return strings.HasPrefix(key, ExistingTag) || strings.HasPrefix(key, RequestTag)
 }
@@ -91,17 +97,20 @@ func IsResourceTag(key string) bool {
 	return strings.HasPrefix(key, "aws:resourcetag/") || strings.HasPrefix(key, "iam:resourcetag/")
 }
 
+// isTagOfIAM reports whether a condition key refers to the tags that an IAM or STS request sends, or that its resource
+// has.
 func isTagOfIAM(key string) bool {
 	return key == TagKeys || strings.HasPrefix(key, RequestedTag) || IsResourceTag(key)
 }
 
-// SameTagKey reports whether two keys name the same tag of IAM. It folds their case as conditions do, which strings.EqualFold does not.
+// SameTagKey reports whether a and b name the same IAM tag, ignoring case. Like conditions, it compares the lower-case
+// forms. strings.EqualFold would give another result for a few Unicode letters.
 func SameTagKey(a, b string) bool {
 	a, b = strings.ToLower(a), strings.ToLower(b)
 	return a == b
 }
 
-// TagValue returns the value of one of IAM's tags, or none.
+// TagValue returns the value of the IAM tag with this key as a list of one, or nil if there is no such tag.
 func TagValue(tags []iamapi.Tag, key string) []string {
 	for _, t := range tags {
 		if SameTagKey(t.Key, key) {
@@ -111,8 +120,8 @@ func TagValue(tags []iamapi.Tag, key string) []string {
 	return nil
 }
 
-// hasSpellings reports whether the values of a key are spellings of one name: a condition matches
-// any of them, and a variable expands to the first.
+// hasSpellings reports whether the values of a condition key are different names for one thing, such as a user's ID and
+// aliases, and not a set of things. A condition matches if any of the names does, and a variable expands to the first.
 func hasSpellings(key string) bool { return isIdentity(key) || key == "s3:versionid" }
 
 // isIdentity reports whether a key names the principal.
@@ -126,6 +135,7 @@ const (
 	RequestTag  = "s3:requestobjecttag/"
 )
 
+// set returns the set of the space-separated words in lists, in lower case.
 func set(lists ...string) map[string]bool {
 	out := map[string]bool{}
 	for _, l := range lists {
@@ -136,7 +146,9 @@ func set(lists ...string) map[string]bool {
 	return out
 }
 
-// normalizeKey returns a key in the form that is passed to Value.
+// normalizeKey returns a condition key in the form that Request.Value gets: in lower case up to the first slash. The
+// rest keeps its case, because it can be the name of a tag: "s3:ExistingObjectTag/Team" gives
+// "s3:existingobjecttag/Team".
 func normalizeKey(key string) string {
 	name, tag, ok := strings.Cut(key, "/")
 	if name = strings.ToLower(name); ok {

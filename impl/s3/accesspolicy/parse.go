@@ -84,6 +84,7 @@ const (
 	trustPolicy
 )
 
+// statement parses one element of Statement, and checks that it has the fields that this kind of policy requires.
 func (r *parser) statement(n *node) (*statement, error) {
 	if n.kind != kindObject {
 		return nil, malformed("Policy has a statement that is not an object")
@@ -101,6 +102,8 @@ func (r *parser) statement(n *node) (*statement, error) {
 		}
 	}
 	seen["Resource"] = seen["Resource"] || r.kind == identityPolicy && needsNoResource(n)
+	// An identity policy has no Principal, because it applies to its holder. A trust policy has no Resource, because it
+	// applies to its role. Further down, the implied field is set to match everything.
 	implied := [...]string{identityPolicy: "Principal", trustPolicy: "Resource"}[r.kind]
 	for _, name := range [...]string{"Effect", "Principal", "Action", "Resource"} {
 		if name == implied && seen[name] {
@@ -120,6 +123,7 @@ func (r *parser) statement(n *node) (*statement, error) {
 	return s, nil
 }
 
+// element parses one field of a statement into s. not is set for NotPrincipal, NotAction and NotResource.
 func (r *parser) element(s *statement, m member, not bool) (err error) {
 	switch {
 	case m.name == "Sid" && m.kind == kindScalar:
@@ -156,8 +160,9 @@ func (r *parser) actions(n *node, not bool) (patterns, error) {
 
 var actionSyntax = regexp.MustCompile(`^[\w*?-]+:[\w*?-]+$`)
 
-// isAction reports whether a pattern is valid. As at Amazon, that of a bucket policy must match a known action. Other
-// policies may name any action of any service, such as s3:CreateJob or kms:Decrypt, which then matches no request.
+// isAction reports whether name, whose compiled form is p, is valid in an Action element. As at Amazon, an action in a
+// bucket policy must match a known one. Other policies may name any action of any service, such as s3:CreateJob or
+// kms:Decrypt, which then matches no request.
 func (r *parser) isAction(name string, p pattern) bool {
 	service, action, _ := strings.Cut(strings.ToLower(name), ":")
 	if r.kind != bucketPolicy && (actionSyntax.MatchString(name) || service != "s3" && action != "") {
@@ -166,7 +171,8 @@ func (r *parser) isAction(name string, p pattern) bool {
 	return slices.ContainsFunc(actions, func(known string) bool { return p.match("s3:"+known, nil) })
 }
 
-// needsNoResource reports whether a statement has only actions for which MinIO takes no resource. No request has those.
+// needsNoResource reports whether all actions of a statement begin with "admin:" or "kms:". Policies written for MinIO
+// have no Resource in such statements. Accepting them is harmless, because no request to apus has those actions.
 func needsNoResource(statement *node) bool {
 	element := statement.member("Action")
 	if element == nil {
@@ -193,7 +199,7 @@ func (r *parser) resources(n *node, not bool) (patterns, error) {
 	return out, err
 }
 
-// checkVariables rejects variables that are not condition keys.
+// checkVariables returns an error if text has a variable ${…} whose name does not have the form of a condition key.
 func (r *parser) checkVariables(text string) error {
 	for _, v := range compile(text, false, r.variables).vars {
 		if _, err := readKey(v.key); err != nil {
@@ -203,7 +209,8 @@ func (r *parser) checkVariables(text string) error {
 	return nil
 }
 
-// isResource reports whether a resource is an ARN. In a bucket policy, it must be able to match the bucket or an object in it.
+// isResource reports whether name is valid in a Resource element. It must be an ARN. In a bucket policy it must also be
+// able to match the policy's own bucket, or an object in that bucket.
 func (r *parser) isResource(name string) bool {
 	if r.kind != bucketPolicy {
 		return strings.HasPrefix(name, "arn:") && (strings.Count(name, ":") >= 5 || strings.HasSuffix(name, "*"))

@@ -45,8 +45,8 @@ type variables interface {
 	charge(steps int) bool
 }
 
-// compile parses a pattern. Unless wild is set, * and ? are literal; unless vars is set, so is
-// ${…}.
+// compile parses a pattern. * and ? are wildcards only if wild is set, and ${…} is a variable only if vars is set.
+// Otherwise they are literal text.
 func compile(text string, wild, vars bool) pattern {
 	p := pattern{}
 	for text != "" {
@@ -67,6 +67,7 @@ func compile(text string, wild, vars bool) pattern {
 	return p
 }
 
+// cutVariable splits text of the form "${name}after". ok is false if text does not begin with a variable.
 func cutVariable(text string) (name, after string, ok bool) {
 	rest, ok := strings.CutPrefix(text, "${")
 	if !ok {
@@ -75,8 +76,8 @@ func cutVariable(text string) (name, after string, ok bool) {
 	return strings.Cut(rest, "}")
 }
 
-// addVariable adds ${name}. ${*}, ${?} and ${$} are escapes for those characters, and text
-// after a comma is the default value.
+// addVariable appends the variable ${name} to the pattern. ${*}, ${?} and ${$} are escapes for those characters. Text
+// after a comma is a default value, as in ${aws:username, 'guest'}.
 func (p *pattern) addVariable(name string) {
 	if name == "*" || name == "?" || name == "$" {
 		p.runes = append(p.runes, rune(name[0]))
@@ -118,6 +119,7 @@ func (p *pattern) match(text string, vars variables) bool {
 	return p.matchRunes(got, vars)
 }
 
+// matchRunes is like match, for text that is already in lower case if the pattern ignores case.
 func (p *pattern) matchRunes(text []rune, vars variables) bool {
 	runes, state := p.expand(vars)
 	if state == unknown {
@@ -138,6 +140,7 @@ func (p *pattern) matchesAnyWith(prefix []rune, vars variables) bool {
 		return false
 	}
 	for i, r := range prefix {
+		// At the first difference, only a * in the pattern can absorb the rest of the prefix.
 		if i == len(runes) || runes[i] != r && runes[i] != oneCharacter {
 			return i < len(runes) && runes[i] == anyText
 		}
@@ -145,6 +148,8 @@ func (p *pattern) matchesAnyWith(prefix []rune, vars variables) bool {
 	return true
 }
 
+// expand returns the runes of the pattern with each variable replaced by its value. A * or ? in a value is literal. If
+// a variable is unknown, or is absent and has no default, expand returns nil and that state.
 func (p *pattern) expand(vars variables) ([]rune, presence) {
 	if len(p.vars) == 0 {
 		return p.runes, present
@@ -173,6 +178,7 @@ func (p *pattern) expand(vars variables) ([]rune, presence) {
 	return out, present
 }
 
+// toLower converts text to lower case in place, and returns it. It leaves the negative pseudo-runes of a pattern alone.
 func toLower(text []rune) []rune {
 	for i, r := range text {
 		if r >= 0 {
@@ -182,8 +188,8 @@ func toLower(text []rune) []rune {
 	return text
 }
 
-// glob matches in time proportional to the product of both lengths: it backtracks only to the
-// last *.
+// glob reports whether a pattern, whose variables have been expanded, matches all of text, and how many steps that
+// took. It backtracks only to the last *, so the steps are at most proportional to the product of both lengths.
 func glob(pattern, text []rune) (matched bool, steps int) {
 	star, from := -1, 0 // index after the last *, and the end of the text that it has consumed
 	i, j := 0, 0

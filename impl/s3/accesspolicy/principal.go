@@ -19,8 +19,8 @@ type Principal struct {
 	// Accounts holds the names of the user's account, which may have several.
 	Accounts []string
 	User     string
-	// ID is the unique ID of an IAM user or role, and is otherwise empty. Only Names then name the principal.
-	// The first is its ARN.
+	// ID is the unique ID of an IAM user or role, and is empty for other principals. If it is set, a policy must use
+	// one of Names to refer to the principal. The first of Names is its ARN.
 	ID    string
 	Names []string
 	// Issued is when the principal's session began, or zero.
@@ -36,7 +36,8 @@ type WebIdentity struct{ Provider, Subject, Audience string }
 
 const iamPrefix = "arn:aws:iam::"
 
-// ARNs returns the user's ARN under each name of the account.
+// ARNs returns the values of aws:PrincipalArn. An IAM user or role has one ARN. Another user has one for each name of
+// the account.
 func (p Principal) ARNs() (arns []string) {
 	if p.ID != "" {
 		return p.Names[:1]
@@ -47,7 +48,8 @@ func (p Principal) ARNs() (arns []string) {
 	return arns
 }
 
-// hasName reports whether a principal name in a policy refers to p.
+// hasName reports whether a name in a Principal element refers to p, which is not an IAM user or role. It can be the
+// name or the ARN of the user or of the user's account.
 func (p Principal) hasName(name string) bool {
 	rest, isARN := strings.CutPrefix(name, iamPrefix)
 	if !isARN { // an alias in the form of an ARN must not match
@@ -72,12 +74,15 @@ type principals struct {
 	not      bool
 }
 
-// appliesTo reports whether a principal is among those of the statement.
+// appliesTo reports whether the Principal or NotPrincipal element of the statement selects principal. bound holds the
+// IDs that Policy.Bind has recorded. For an IAM user or role, the rules depend on what the name does in the statement:
 //
-// A name gives an IAM user or role a right only if it had that name when the policy was stored, so that a later holder
-// of the name inherits nothing. As at Amazon, the name of its account gives it none.
-//
-// A user or role cannot be renamed, and its name is unique whatever its path is. A Deny therefore follows it by ignoring paths.
+//   - In an Allow, or in the NotPrincipal of a Deny, a name gives a right. It counts only if the principal's ID is in
+//     bound, which means that the principal had the name when the policy was stored. A later holder of the name thus
+//     inherits nothing. As at Amazon, the name of the account gives its IAM users and roles no right.
+//   - In the Principal of a Deny, a name takes a right away. It counts whatever the ID is, and so does the name of the
+//     account. The path in an ARN is ignored, so that a change of path does not escape the Deny. That is exact, because
+//     a user or role cannot be renamed, and its name is unique whatever its path is.
 func (s *statement) appliesTo(principal Principal, bound []string) bool {
 	p := &s.principals
 	restricts := s.deny && !p.not
@@ -102,11 +107,13 @@ func (s *statement) appliesTo(principal Principal, bound []string) bool {
 	return p.not != (named && slices.Contains(bound, principal.ID))
 }
 
-// AnyPath returns what to bind, besides the ID of a user or role, if every path that the policy gives for it is its present one.
-// It then keeps its rights when its path changes. This is format version 14.
+// AnyPath returns an extra entry for Policy.Bind, with which the user or role with this ID keeps its rights when its
+// path changes. (In "user/apps/backup", the path is "apps".) The caller adds the entry only if each ARN with a path
+// that the policy has for the principal has its current path. Such entries belong to storage format version 14.
 func AnyPath(id string) string { return id + "/" }
 
-// withoutPath removes the path from the ARN of a user or role, and returns other names unchanged.
+// withoutPath removes the path from the ARN of a user or role, so that "…:user/apps/backup" becomes "…:user/backup". It
+// returns other names unchanged, including the ARN of a session, "…:assumed-role/ROLE/SESSION".
 func withoutPath(name string) string {
 	if strings.Count(name, "/") < 2 {
 		return name
@@ -155,6 +162,8 @@ func (r *parser) principals(n *node, not bool) (p principals, err error) {
 	return p, nil
 }
 
+// add validates a name from a Principal element and adds it. The name is "*", a plain name or ID, or the ARN of a user,
+// a role, a role's session or an account.
 func (p *principals) add(name string) error {
 	if name == "*" {
 		p.everyone = true

@@ -12,8 +12,9 @@ const (
 	minPrefix6 = 32
 )
 
-// originKeys holds the keys besides those of the principal with which Amazon takes a statement for not public.
-// Their values are absent or unknown in every request, so an Allow that requires one never applies.
+// originKeys holds condition keys about the origin of a request. At Amazon, a statement that requires a fixed value for
+// one of them is not public. In apus their values are absent or unknown in every request, so such an Allow never
+// applies.
 var originKeys = set("aws:PrincipalOrgID aws:SourceAccount aws:SourceArn aws:SourceOwner aws:SourceVpc aws:SourceVpce s3:DataAccessPointAccount s3:DataAccessPointArn")
 
 // Public reports whether the policy allows any action to everyone. As in Amazon S3, a
@@ -24,9 +25,11 @@ func (p *Policy) Public() bool {
 	})
 }
 
-// restrictsCallers reports whether only the addresses or users that the condition names can
-// satisfy it.
+// restrictsCallers reports whether the condition limits a statement to specific addresses or users, so that the
+// statement is not public. Every value must be specific: a narrow address range, or a name without wildcards and
+// variables.
 func (c *condition) restrictsCallers() bool {
+	// These kinds of condition also hold for callers that they do not name, such as those whose request lacks the key.
 	if c.negated || c.optional || c.set == forAll {
 		return false
 	}

@@ -16,12 +16,15 @@ type Policy struct {
 	Version   string
 }
 
-// Grant lets everyone read or write the keys with a prefix. It replaces an earlier grant for that prefix.
+// Grant adds statements that let everyone read or write the keys with a prefix. It first removes the statements of an
+// earlier Grant for that prefix, so a call with neither read nor write revokes the access. It recognizes them by their
+// Sid, such as "mc612fxObjects" for "a/". Statements for the empty prefix get no Sid, so they are never removed.
 func (p *Policy) Grant(bucket, prefix string, read, write bool) {
 	type object = map[string]any
 	id := "mc" + hex.EncodeToString([]byte(prefix)) + "x"
 	p.Version = "2012-10-17"
 	p.Statement = slices.DeleteFunc(p.Statement, func(s object) bool { return strings.HasPrefix(fmt.Sprint(s["Sid"]), id) })
+	// allow appends a statement to the policy, and returns it so that a condition can be added.
 	allow := func(resource string, actions ...string) object {
 		s := object{"Effect": "Allow", "Principal": object{"AWS": []string{"*"}}, "Action": actions, "Resource": []string{"arn:aws:s3:::" + resource}}
 		if prefix != "" {
@@ -51,7 +54,8 @@ func (p *Policy) Grant(bucket, prefix string, read, write bool) {
 	allow(bucket+"/"+prefix+"*", onObjects...)
 }
 
-// Overlap returns a prefix for which the policy allows something, and that has keys in common with another.
+// Overlap looks for an Allow statement on keys of the bucket that can begin with prefix, and returns that statement's
+// own prefix. For example, after the grant for "a/b/" is revoked, it finds a grant for "a/" that keeps those keys open.
 func (p *Policy) Overlap(bucket, prefix string) (other string, found bool) {
 	for _, s := range p.Statement {
 		resources, _ := s["Resource"].([]any)

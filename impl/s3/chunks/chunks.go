@@ -19,7 +19,7 @@ const (
 	MaxLength = size * Max
 )
 
-// Name returns the name of a setting's i-th header.
+// Name returns the name of a setting's i-th header: name itself for 0, then name-1, name-2 and so on.
 func Name(name string, i int) string {
 	if i == 0 {
 		return name
@@ -27,7 +27,8 @@ func Name(name string, i int) string {
 	return name + "-" + strconv.Itoa(i)
 }
 
-// Set stores text in headers, for requests that replace all metadata.
+// Set splits text into the headers name, name-1 and so on, and deletes from h the chunks that text does not need. It is
+// for requests that replace all stored metadata, such as the PUT of an object.
 func Set(h http.Header, name, text string) error {
 	if len(text) > MaxLength {
 		return s3err.NotImplemented.WithMessage("The value is too long to store: it has %d bytes, and the limit is %d.", len(text), MaxLength)
@@ -42,8 +43,8 @@ func Set(h http.Header, name, text string) error {
 	return nil
 }
 
-// Replace is like Set, for requests that change only the headers they
-// carry. Empty headers remove leftover chunks.
+// Replace is like Set, for requests that change only the headers they carry, such as the POST of a container. It sends
+// each unused chunk as an empty header, which removes the chunks left from a longer value.
 func Replace(h http.Header, name, text string) error {
 	err := Set(h, name, text)
 	for i := range Max {
@@ -78,7 +79,8 @@ func JoinSysmeta(sysmeta map[string]string, key string) string {
 	return text
 }
 
-// HasKeyPrefix reports whether a key of m has a prefix, ignoring case. It is much cheaper than building the name of each chunk of an absent setting.
+// HasKeyPrefix reports whether some key of m begins with prefix, ignoring case. It detects an absent setting much more
+// cheaply than building and looking up the name of each chunk.
 func HasKeyPrefix[V any](m map[string]V, prefix string) bool {
 	for key := range m {
 		if len(key) >= len(prefix) && strings.EqualFold(key[:len(prefix)], prefix) {

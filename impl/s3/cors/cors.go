@@ -152,6 +152,8 @@ func matchWildcard(pattern, text string) bool {
 	return len(text) >= len(before)+len(after) && strings.HasPrefix(text, before) && strings.HasSuffix(text, after)
 }
 
+// setHeaders sets the CORS response headers for a request that the rule allows. origin is the rule's pattern that has
+// matched. If it is "*", the response says "*". Otherwise it names the request's origin and allows credentials.
 func (r *Rule) setHeaders(h http.Header, a Request, origin string) {
 	set := func(name string, values []string) {
 		if len(values) > 0 {

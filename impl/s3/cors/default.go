@@ -25,6 +25,8 @@ func (d Default) Includes(origin string) bool {
 // Loopback is the item of a Default that stands for the origins on the browser's own machine, with any port.
 const Loopback = "loopback"
 
+// isLoopback reports whether an origin is on the browser's own machine: localhost, a name that ends in ".localhost", a
+// loopback address, or an unspecified address such as 0.0.0.0.
 func isLoopback(origin string) bool {
 	u, err := url.Parse(origin)
 	if err != nil {
@@ -34,9 +36,10 @@ func isLoopback(origin string) bool {
 	return ip.IsLoopback() || ip.IsUnspecified() || strings.HasSuffix("."+u.Hostname(), ".localhost")
 }
 
-// Rules returns the rules for a response with header h to origin, or nil if d does not include
-// origin. They name the origin and the headers, because browsers do not accept "*" for a request
-// with credentials.
+// Rules makes up CORS rules for one response from a bucket that has none. They allow origin every request, and expose
+// the headers in h, the header of that response, except for internal ones. The rules list the origin and the exposed
+// headers by name, because browsers do not accept "*" for a request with credentials. Rules returns nil if d does not
+// include origin.
 func (d Default) Rules(origin string, h http.Header) *Rules {
 	if !d.Includes(origin) {
 		return nil

@@ -57,8 +57,10 @@ func ParseList(text []byte, root string, maxItems int) (*Element, error) {
 		ok := err == nil
 		switch t := token.(type) {
 		case xml.Directive:
+			// A document may have one directive, such as <!DOCTYPE …>, and only before its root element.
 			ok = b.top == nil && dec.Entity == nil
-			// Swift accepts entities as empty text. In other documents that could widen a deletion or a rule.
+			// Python Swift expands declared entities to empty text. apus does so only in these two kinds of document.
+			// In the others, the use of an entity is an error, because empty text could widen a deletion or a rule.
 			if dec.Entity = (map[string]string{}); root == "AccessControlPolicy" || root == "CompleteMultipartUpload" {
 				dec.Entity = declaredEntities(t)
 			}
@@ -77,8 +79,9 @@ func ParseList(text []byte, root string, maxItems int) (*Element, error) {
 	return nil, s3err.MalformedXML.New()
 }
 
-// tokenReader fails when the decoder reads past limit. The decoder buffers a complete token,
-// with all attributes of a tag, before it returns any of it.
+// tokenReader feeds the XML decoder, and fails when the decoder reads past limit. ParseList moves limit before each
+// token, which bounds the token's size. A check afterwards would be too late, because the decoder buffers a complete
+// token, with all attributes of a tag, before it returns any of it.
 type tokenReader struct {
 	text          []byte
 	offset, limit int
@@ -114,13 +117,16 @@ type builder struct {
 	elementsLeft int
 }
 
-// openElement is an element whose end tag has not been read. Its siblings reuse the slices.
+// openElement is an element whose end tag has not been read. The next element at the same depth reuses its slices.
 type openElement struct {
 	*Element
 	text    []byte
 	singles []string // names of the children that may occur only once
 }
 
+// start handles a start tag: it adds the element to its parent, or makes it the root, and opens it. It returns false if
+// a limit is exceeded, if the parent refuses the element, or if the element is a second root or a root with the wrong
+// name.
 func (b *builder) start(t xml.StartElement) bool {
 	if b.depth == maxDepth || len(t.Attr) > maxAttributes {
 		return false
@@ -152,6 +158,8 @@ func (b *builder) end() {
 	last.Text = string(last.text)
 }
 
+// addText appends character data to the innermost open element, and returns false if its text gets too long. Text
+// outside the root element is ignored.
 func (b *builder) addText(text []byte) bool {
 	if b.depth == 0 {
 		return true
@@ -171,8 +179,9 @@ var repeatable = map[string]bool{
 	"NoncurrentVersionTransition": true, "Object": true, "Part": true, "Rule": true, "Tag": true, "Transition": true,
 }
 
-// addChild rejects a repeated child that is not a list item: it is unclear which one is meant,
-// and ignoring both could make a filter match everything.
+// addChild appends e to the element's children. It returns false if there already is a child with that name, unless the
+// name is repeatable. It would be unclear which of the two is meant, and ignoring both could make a filter match
+// everything. It also returns false beyond maxSingles.
 func (o *openElement) addChild(e *Element) bool {
 	if !repeatable[e.Name] {
 		if len(o.singles) == maxSingles || slices.Contains(o.singles, e.Name) {

@@ -112,8 +112,8 @@ var unsupported = map[string]string{
 	"NotificationConfiguration/EventBridgeConfiguration": "EventBridge is not supported; name a target in a QueueConfiguration.",
 }
 
-// check returns an error if e has content that is not declared. A parser would ignore it, which could make a filter
-// match everything.
+// check returns an error if e or a descendant has a child, text or an attribute that the schema does not declare. The
+// document's parser would ignore such content. A filter with a misspelled condition could then match every object.
 func (declared elements) check(e *Element) error {
 	if declared != nil && strings.TrimSpace(e.Text) != "" {
 		return malformed("%s cannot have text.", e.Name)
@@ -133,6 +133,8 @@ func (declared elements) check(e *Element) error {
 	return nil
 }
 
+// undeclared returns the error for a child that the schema does not allow in parent: NotImplemented if it is listed in
+// unsupported, and otherwise MalformedXML.
 func undeclared(parent, child *Element) error {
 	if why := unsupported[parent.Name+"/"+child.Name]; why != "" {
 		return s3err.NotImplemented.WithMessage("The element %s in %s is not supported. %s", child.Name, parent.Name, why)

@@ -36,7 +36,9 @@ func Is(contentType string) bool {
 	return err == nil && kind == "multipart/form-data"
 }
 
-// Read reads the form up to the start of the file's data.
+// Read reads the fields of a form, and stops at the start of the file's data, which the caller reads from Form.File. It
+// replaces ${filename} in the fields. It returns MaxPostPreDataLengthExceeded if what precedes the file exceeds a
+// limit.
 func Read(contentType string, body io.Reader) (*Form, error) {
 	_, params, err := mime.ParseMediaType(contentType)
 	if err != nil || params["boundary"] == "" {

@@ -35,8 +35,9 @@ func (c condition) String() string {
 	return fmt.Sprintf("[%q, %q, %q]", operator, "$"+c.field, c.value)
 }
 
-// matches reports whether the value of a field meets the condition. Browsers read a
-// Content-Type with commas as a list and use its last valid item, so each item must match.
+// matches reports whether the value of a field meets the condition. For starts-with on Content-Type, each
+// comma-separated item must have the prefix. Browsers use the last valid item, so "image/png,text/html" must not pass
+// for an image.
 func (c condition) matches(value string) bool {
 	if !c.prefix {
 		return value == c.value
@@ -80,8 +81,8 @@ func invalid(format string, args ...any) error {
 	return s3err.InvalidPolicyDocument.WithMessage("Invalid Policy: %s.", fmt.Sprintf(format, args...))
 }
 
-// add parses {"field": "value"}, ["eq", "$field", "value"], ["starts-with", "$field", "value"]
-// or ["content-length-range", min, max].
+// add parses one condition and adds it to the policy. It is {"field": "value"}, ["eq", "$field", "value"],
+// ["starts-with", "$field", "value"] or ["content-length-range", min, max]. Of several size ranges, all must hold.
 func (p *Policy) add(text json.RawMessage) error {
 	var pairs map[string]string
 	if json.Unmarshal(text, &pairs) == nil && len(pairs) > 0 {
@@ -138,7 +139,9 @@ func exempt(field string) bool {
 	return strings.HasPrefix(field, "x-ignore-")
 }
 
-// Check returns an error unless the policy allows a form with these fields for bucket.
+// Check returns an error unless the policy allows a form with these fields for bucket. The policy must not have
+// expired, all its conditions must hold, and it must have a condition on the bucket and on each field that is not
+// exempt.
 func (p *Policy) Check(fields map[string]string, bucket string, now time.Time) error {
 	refuse := func(format string, args ...any) error {
 		return s3err.AccessDenied.WithMessage("Invalid according to Policy: %s", fmt.Sprintf(format, args...))

@@ -26,8 +26,8 @@ type grantee struct {
 	URI string `xml:"URI,omitempty"`
 }
 
-// Document returns the XML form of the list. As in Python Swift, a user's name is shown as the ID,
-// unless it stands for another user of the list.
+// Document returns the XML form of the list. As in Python Swift, the ID element of a user holds the user's name. If
+// that name would be taken for another user of the list (see meanings), the element holds the real ID instead.
 func (l *List) Document() Document {
 	meanings := l.meanings()
 	shown := func(id string) canonicalUser {

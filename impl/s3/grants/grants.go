@@ -83,8 +83,8 @@ type List struct {
 	names  map[string]string // display names by id
 }
 
-// OwnedBy reports whether user owns the resource. If the list has no owner, it returns
-// allowNoOwner.
+// OwnedBy reports whether user owns the bucket or object. A list can lack an owner, for example if no ACL was ever
+// stored. OwnedBy then returns allowNoOwner, which comes from the option allow_no_owner.
 func (l *List) OwnedBy(user string, allowNoOwner bool) bool {
 	if l.Owner == "" {
 		return allowNoOwner
@@ -92,8 +92,9 @@ func (l *List) OwnedBy(user string, allowNoOwner bool) bool {
 	return l.Owner == user
 }
 
-// Allows reports whether user, who belongs to the given projects, has permission p; "" is the
-// anonymous user.
+// Allows reports whether user has permission p. The owner has every permission. Other users need a grant to themselves,
+// to a group that includes them, or to one of projects, which are their Keystone projects. The anonymous user is "".
+// See OwnedBy for allowNoOwner.
 func (l *List) Allows(user string, p Permission, allowNoOwner bool, projects ...string) bool {
 	if l.OwnedBy(user, allowNoOwner) {
 		return true
@@ -103,6 +104,8 @@ func (l *List) Allows(user string, p Permission, allowNoOwner bool, projects ...
 	})
 }
 
+// covers reports whether user is the grantee of g, or a member of the group that is the grantee. user is an ID such as
+// "account:name", or "" for the anonymous user.
 func (g Grant) covers(user string) bool {
 	switch g.Grantee {
 	case AllUsers:
@@ -110,8 +113,12 @@ func (g Grant) covers(user string) bool {
 	case AuthenticatedUsers:
 		return user != ""
 	case LogDelivery:
+		// The members of this group are the users named ".log_delivery", in any account. The name is what follows the
+		// first ":" or "::", or the whole ID if that has no colon.
 		return strings.TrimPrefix(user[strings.IndexByte(user, ':')+1:], ":") == ".log_delivery"
 	}
+	// If the owner of an ACL is unknown, the owner's grant has the grantee "". That grant must not match the anonymous
+	// user, who is also "".
 	return g.Grantee == user && user != "" // an ACL gives its rights to "" if it has no owner
 }
 
@@ -184,8 +191,8 @@ func FromHeader(h http.Header, bucketOwner, owner string) (*List, error) {
 	return nil, nil
 }
 
-// splitGrantees splits a header at the commas outside quoted values, because names may contain
-// commas.
+// splitGrantees splits the value of an x-amz-grant-* header, such as `id="a,b", uri="http://…"`, into one string for
+// each grantee. It does not split within quotes, because names may contain commas.
 func splitGrantees(text string) (out []string) {
 	start := 0
 	for i := 0; i < len(text); i++ {
@@ -241,7 +248,8 @@ func parseGrantee(text string) (string, error) {
 	return "", s3err.Argument(kind, value, "Argument format not recognized")
 }
 
-// userByID refuses the names under which groups are stored. A condition on their URIs would miss such a grant.
+// userByID returns id as a grantee, unless id is the stored name of a group, such as "AllUsers". A grant to that ID
+// would be stored as a grant to the group, and would bypass a bucket policy whose condition looks for the group's URI.
 func userByID(id string) (string, error) {
 	if _, group := groupURIs()[id]; group {
 		return "", s3err.Argument("id", id, "Invalid id")
@@ -249,6 +257,7 @@ func userByID(id string) (string, error) {
 	return id, nil
 }
 
+// groupByURI returns the name under which the group with this URI is stored, such as "AllUsers".
 func groupByURI(uri string) (string, error) {
 	for name, u := range groupURIs() {
 		if u == uri {

@@ -17,7 +17,7 @@ func (l *List) SetName(id, name string) {
 	l.names[id] = name
 }
 
-// CopyNames takes over the display names of other lists. The last one takes precedence.
+// CopyNames copies the display names of other lists into l. If several have a name for an ID, the last list wins.
 func (l *List) CopyNames(from ...*List) {
 	for _, other := range from {
 		for id, name := range other.names {
@@ -26,8 +26,9 @@ func (l *List) CopyNames(from ...*List) {
 	}
 }
 
-// meanings maps the ids and names in the list to ids. A name that several users share means the
-// first of them, unless it is an id itself.
+// meanings returns a map from each text by which a client can refer to the owner or a grantee, which is an ID or a
+// display name, to the ID. An ID always maps to itself, even if it is also another user's name. A name that several
+// users share maps to the first of them.
 func (l *List) meanings() map[string]string {
 	ids := []string{l.Owner}
 	for _, g := range l.Grants {
@@ -45,9 +46,10 @@ func (l *List) meanings() map[string]string {
 	return meanings
 }
 
-// Resolve replaces each name in a list from a client with the id that it stands for in the first
-// of the known lists that has it. A client can thus send back a list that it has read, without
-// passing a user's rights to another with the same name.
+// Resolve replaces the display names in l, a list that a client has sent, with IDs. Document shows names in place of
+// IDs, so a client that reads an ACL, edits it and sends it back refers to users by name. Resolve takes the ID from the
+// first of the known lists that has the name, so that a user's rights do not pass to another user with the same name.
+// Text that is in none of those lists stays unchanged.
 func (l *List) Resolve(known ...*List) {
 	var all []map[string]string
 	for _, other := range known {

@@ -20,7 +20,8 @@ type storedGrant struct {
 	GranteeID  string `json:",omitempty"`
 }
 
-// Decode parses the stored form. Empty text is a list without an owner.
+// Decode parses the stored form, which is the JSON that the package comment shows. Empty text is a list without an
+// owner.
 func Decode(text string) (*List, error) {
 	l := &List{}
 	if text == "" {
@@ -28,6 +29,7 @@ func Decode(text string) (*List, error) {
 	}
 	var stored storedList
 	err := json.Unmarshal([]byte(text), &stored)
+	// user returns the ID of a stored user, and records the display name in l. Without an ID field, the name is the ID.
 	user := func(name, id string) string {
 		if id != "" {
 			l.SetName(id, name)
@@ -44,6 +46,7 @@ func Decode(text string) (*List, error) {
 // Encode returns the stored form. It is ASCII, because Python Swift's filter decodes each byte
 // of a header as one character, and would not recognize non-ASCII names.
 func (l *List) Encode() string {
+	// idOf returns the value for OwnerID or GranteeID, which are left out if the name already is the ID.
 	idOf := func(user string) string {
 		if l.Name(user) == user {
 			return ""

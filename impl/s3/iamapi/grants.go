@@ -32,8 +32,10 @@ type statement struct {
 	Condition any `json:",omitempty"`
 }
 
-// GrantsPolicy returns the policy that gives some grants.
+// GrantsPolicy returns an IAM policy that gives the grants. Each grant becomes three statements: for the objects, for
+// listings, and for reading a few of the bucket's settings. A grant to write to a whole bucket also allows creating it.
 func GrantsPolicy(grants []Grant) Document {
+	// The names are escaped, so that a policy does not take their characters for wildcards or variables.
 	literal := strings.NewReplacer("*", "${*}", "?", "${?}", "$", "${$}")
 	var list []statement
 	for _, g := range grants {
@@ -55,11 +57,13 @@ func GrantsPolicy(grants []Grant) Document {
 	return Document(text)
 }
 
-// Grants is the inverse of GrantsPolicy. ok is false if that has not returned d.
+// Grants is the inverse of GrantsPolicy. ok is false unless d is exactly a text that GrantsPolicy returns, so it is
+// false for a policy that someone has edited.
 func (d Document) Grants() (grants []Grant, ok bool) {
 	var doc struct{ Statement []statement }
 	_ = json.Unmarshal([]byte(d), &doc) // the comparison below detects any other form
 	for _, s := range doc.Statement {
+		// Of the three statements of a grant, only the one for the objects has a resource that ends in *.
 		if pattern := strings.TrimPrefix(s.Resource, "arn:aws:s3:::"); strings.HasSuffix(pattern, "*") {
 			entry := strings.NewReplacer("${*}", "*", "${?}", "?", "${$}", "$").Replace(strings.TrimSuffix(pattern, "*"))
 			if bucket, prefix, _ := strings.Cut(entry, "/"); prefix == "" {

@@ -58,10 +58,13 @@ func IsGenerated(key string) bool {
 // IsSessionKey reports whether an access key has the form of a session's, which no client can choose.
 func IsSessionKey(key string) bool { return IsGenerated(key) && strings.HasPrefix(key, SessionPrefix) }
 
-// SecretDigest returns the value for the extension of that name, with which ListAccessKeys sets HasSecret for a key that has the secret.
+// SecretDigest lets a client find out whether an access key has a certain secret, without sending the secret. The
+// client passes the result as the parameter SecretDigest of ListAccessKeys, which is an extension. The server then sets
+// HasSecret on the key if the digest matches.
 func SecretDigest(key, secret string) string { return Document(key + ":" + secret).Digest() }
 
-// HasSecret reports whether a result of ListAccessKeys confirms its SecretDigest. A release without that extension confirms none.
+// HasSecret reports whether a result of ListAccessKeys has a key that matches the request's SecretDigest. It is always
+// false if the server is of a release without that extension.
 func (r *Result) HasSecret() bool {
 	return slices.ContainsFunc(r.AccessKeyMetadata.All(), func(k AccessKey) bool { return k.HasSecret })
 }
@@ -116,7 +119,7 @@ type Tag struct {
 	Key, Value string
 }
 
-// EmptyList is a list without members, whose element has its value as the name.
+// EmptyList is encoded as an empty XML element whose name is the string: EmptyList("Things") gives <Things></Things>.
 type EmptyList string
 
 // MarshalXML implements xml.Marshaler.
@@ -215,8 +218,9 @@ type Result struct {
 // Document is the text of a policy. It is percent-encoded in XML.
 type Document string
 
-// Digest returns the value for the extension IfDigest, with which a change of an inline policy gets ConcurrentModification
-// unless the policy is d. A missing policy is the empty document.
+// Digest returns the SHA-256 of d in hex. A client passes it as the parameter IfDigest, an extension, to change an
+// inline policy only if that is still d. Otherwise the request fails with ConcurrentModification. A policy that does
+// not exist has the digest of the empty document.
 func (d Document) Digest() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(d))) }
 
 // MarshalXML implements xml.Marshaler.
@@ -300,7 +304,9 @@ func ProviderName(issuer string) string {
 // BuiltIn is the beginning of the ARNs of ready-made policies.
 const BuiltIn = "arn:aws:iam::aws:policy/"
 
-// PolicyARN returns the ARN of a policy of the caller's account, or of a ready-made one under its own name, a short one, or MinIO's.
+// PolicyARN returns the ARN of the managed policy that a user means by name. A ready-made policy can be given by
+// Amazon's name, a short name or MinIO's name. An ARN is returned unchanged. Any other name gives an ARN with an empty
+// account, which stands for the caller's account.
 func PolicyARN(name string) string {
 	switch name {
 	case "read-only", "readonly", "AmazonS3ReadOnlyAccess":

@@ -75,7 +75,9 @@ func IsSource(s string) bool { return validSource.MatchString(s) }
 // IsETag reports whether s is valid in ETagHeader.
 func IsETag(s string) bool { return validETag.MatchString(s) }
 
-// Refusal explains why a bucket refuses a write. closed is its sysmeta Import, and source the request's SourceHeader.
+// Refusal returns the message for a write that is refused because it does not belong to the bucket's import. closed is
+// the bucket's sysmeta Import: the source of the import in progress, or "" if the bucket is open. source is the
+// request's SourceHeader, or "" for an ordinary client.
 func Refusal(closed, source string) string {
 	switch {
 	case closed == "":

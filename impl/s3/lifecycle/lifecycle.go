@@ -56,7 +56,8 @@ import (
 type Rules struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ LifecycleConfiguration" json:"-"`
 	List    []Rule   `xml:"Rule"`
-	// MinimumSize is the default minimum size for transitions that the client has chosen, or "". It is only returned, as there are none.
+	// MinimumSize is the default minimum object size for transitions that the client has chosen, or "". apus has no
+	// transitions, and stores the value only to return it.
 	MinimumSize string `xml:"-" json:",omitempty"`
 }
 
@@ -81,7 +82,8 @@ type Filter struct {
 	And     *Filter    `xml:"And" json:",omitempty"`
 }
 
-// NewFilter returns the filter with some conditions. An empty prefix and a nil size are no conditions.
+// NewFilter returns a filter with the given conditions, of which with holds the tags. An empty prefix and a nil size
+// are left out. Several conditions are wrapped in And, as S3's schema requires.
 func NewFilter(prefix string, with tags.List, larger, smaller *int64) *Filter {
 	f := &Filter{Tags: with, Larger: larger, Smaller: smaller}
 	conditions := len(with)
@@ -101,7 +103,9 @@ func NewFilter(prefix string, with tags.List, larger, smaller *int64) *Filter {
 	return f
 }
 
-// Conditions returns the conditions of a rule without And. A rule in the legacy form has a prefix, and f is nil.
+// Conditions returns the conditions of a rule as one flat Filter, whichever of three forms the rule has: a filter f
+// with one condition, a filter with several within And, or the legacy form, in which f is nil and the rule has only
+// legacyPrefix.
 func Conditions(f *Filter, legacyPrefix *string) Filter {
 	switch {
 	case f == nil:
@@ -165,8 +169,8 @@ func After(created time.Time, days int) time.Time {
 	return midnight
 }
 
-// Expires returns when a current object expires, and the ID of the rule. The time is zero if
-// it never does.
+// Expires returns the earliest time at which a rule expires a current object, and the ID of that rule. The time is zero
+// if no rule does.
 func (r *Rules) Expires(o Object) (at time.Time, id string, err error) {
 	for i := range r.List {
 		rule := &r.List[i]
@@ -177,6 +181,7 @@ func (r *Rules) Expires(o Object) (at time.Time, id string, err error) {
 		if rule.Expiration.Date != "" {
 			when, _ = time.Parse(dateLayout, rule.Expiration.Date) // checked by Parse
 		}
+		// Times are compared before filters, because matching a filter may have to fetch the object's tags.
 		if !at.IsZero() && !when.Before(at) {
 			continue
 		}
@@ -227,6 +232,8 @@ const minMarkerAge = 24 * time.Hour
 func (r *Rules) MarkerExpired(key string, created, now time.Time) bool {
 	for i := range r.List {
 		rule := &r.List[i]
+		// The rule must apply to the marker, and the marker must have the minimum age. A rule with Days also waits for
+		// those.
 		if rule.removesMarkers() && strings.HasPrefix(key, rule.prefix()) && now.Sub(created) >= minMarkerAge &&
 			(rule.Expiration.Marker || !After(created, rule.Expiration.Days).After(now)) {
 			return true
@@ -235,6 +242,9 @@ func (r *Rules) MarkerExpired(key string, created, now time.Time) bool {
 	return false
 }
 
+// removesMarkers reports whether the rule can remove a delete marker that has no noncurrent versions. It must be
+// enabled, expire by Days or ExpiredObjectDeleteMarker, and have no condition on tags or size, which a marker does not
+// have.
 func (rule *Rule) removesMarkers() bool {
 	f, x := rule.conditions(), rule.Expiration
 	return rule.Status == enabled && x != nil && x.Date == "" && len(f.Tags) == 0 && f.Larger == nil && f.Smaller == nil
@@ -252,8 +262,8 @@ func (r *Rules) UploadExpired(key string, initiated, now time.Time) bool {
 	return false
 }
 
-// Needs reports which listings a pass must read: of current objects, of versions and of
-// uploads.
+// Needs reports which of a bucket's listings a lifecycle pass must read to apply the rules: that of current objects,
+// that of versions and that of multipart uploads.
 func (r *Rules) Needs() (objects, versions, uploads bool) {
 	for _, rule := range r.List {
 		if rule.Status != enabled {
@@ -272,6 +282,8 @@ func (rule *Rule) conditions() Filter { return Conditions(rule.Filter, rule.Pref
 
 func (rule *Rule) prefix() string { return rule.conditions().KeyPrefix() }
 
+// matches reports whether the object meets the rule's conditions on prefix, size and tags. It checks the tags last, and
+// fetches them only if the rule has any. A negative size meets no condition on the size.
 func (rule *Rule) matches(o Object) (bool, error) {
 	f := rule.conditions()
 	if !strings.HasPrefix(o.Key, rule.prefix()) || f.Larger != nil && o.Size <= *f.Larger || f.Smaller != nil && (o.Size < 0 || o.Size >= *f.Smaller) {

@@ -41,6 +41,7 @@ func Parse(text []byte) (*Rules, error) {
 }
 
 func parseRule(e *document.Element) (rule Rule, err error) {
+	// Transitions are always refused. An invalid date in one is reported in preference to NotImplemented.
 	for _, name := range [...]string{"Transition", "NoncurrentVersionTransition"} {
 		if all := e.All(name); len(all) > 0 {
 			if _, err := parseDate(all[0]); err != nil {
@@ -68,6 +69,8 @@ func parseRule(e *document.Element) (rule Rule, err error) {
 	return rule, rule.parseActions(e)
 }
 
+// parseActions parses the actions of the Rule element e into rule. The rule's filter must have been parsed already,
+// because some actions cannot be combined with conditions on tags or size.
 func (rule *Rule) parseActions(e *document.Element) (err error) {
 	if x := e.Child("Expiration"); x != nil {
 		if rule.Expiration, err = parseExpiration(x); err != nil {
@@ -103,6 +106,8 @@ func (rule *Rule) parseActions(e *document.Element) (err error) {
 	return nil
 }
 
+// parseExpiration parses an Expiration element, which must have exactly one of Date, Days and a true
+// ExpiredObjectDeleteMarker.
 func parseExpiration(e *document.Element) (*Expiration, error) {
 	x := &Expiration{}
 	if len(e.Children) != 1 {
@@ -144,7 +149,8 @@ func parseDate(e *document.Element) (string, error) {
 	return at.UTC().Format(dateLayout), nil
 }
 
-// parsePositive parses an optional element that must be a positive integer.
+// parsePositive stores in *to the value of e's child with this name, which must be a positive integer. If there is no
+// such child, it leaves *to unchanged.
 func parsePositive(e *document.Element, name string, to *int) error {
 	if len(e.All(name)) == 0 {
 		return nil
@@ -162,6 +168,8 @@ func parsePositive(e *document.Element, name string, to *int) error {
 	return nil
 }
 
+// parseFilter parses a Filter element or, if inAnd is set, the And element within one. A Filter may have at most one
+// child, and an And must have at least two.
 func parseFilter(e *document.Element, inAnd bool) (f *Filter, err error) {
 	f = &Filter{}
 	if isConjunction := len(e.Children) > 1; isConjunction != inAnd {

@@ -27,7 +27,7 @@ type Retention struct {
 	Until   string   `xml:"RetainUntilDate"`
 }
 
-// Document renders a retention.
+// Document returns the XML form of a retention. Its fields are empty if the version has no retention.
 func Document(r objectlock.Retention) Retention {
 	if r.Mode == "" {
 		return Retention{}
@@ -35,7 +35,7 @@ func Document(r objectlock.Retention) Retention {
 	return Retention{Mode: r.Mode, Until: r.Date()}
 }
 
-// New validates a mode and a date, which must be in the future.
+// New returns the retention for a mode and an RFC 3339 date that a client has sent. The date must be in the future.
 func New(mode, until string, now time.Time) (objectlock.Retention, error) {
 	at, err := time.Parse(time.RFC3339Nano, until)
 	switch {
@@ -79,7 +79,8 @@ type Rule struct {
 // maxDays is Amazon's limit of a hundred years.
 const maxDays = 36500
 
-// ParseRule parses the document of PutObjectLockConfiguration.
+// ParseRule parses the document of PutObjectLockConfiguration. A document without a Rule element gives the zero Rule,
+// which means no default retention.
 func ParseRule(text []byte) (Rule, error) {
 	doc, err := document.Parse(text, "ObjectLockConfiguration")
 	if err != nil {
@@ -99,6 +100,7 @@ func ParseRule(text []byte) (Rule, error) {
 	r := Rule{Mode: e.TrimmedValue("Mode")}
 	days, hasDays := e.Value("Days")
 	years, hasYears := e.Value("Years")
+	// The rule needs a valid mode, and exactly one of Days and Years.
 	if r.Mode != Governance && r.Mode != Compliance || hasDays == hasYears {
 		return r, s3err.MalformedXML.New()
 	}

@@ -12,7 +12,7 @@ const (
 	CloudFunction = "CloudFunction"
 )
 
-// KindOf returns the kind of the rule that sends events to an ARN.
+// KindOf returns the Rule.Kind for a destination's ARN: Topic for SNS, CloudFunction for Lambda, and otherwise Queue.
 func KindOf(arn string) string {
 	fields := strings.Split(arn, ":")
 	if len(fields) < 3 {
@@ -62,7 +62,7 @@ func (r *Rule) MarshalXML(enc *xml.Encoder, _ xml.StartElement) error {
 	return enc.EncodeElement(e, xml.StartElement{Name: xml.Name{Local: r.Kind + "Configuration"}})
 }
 
-// filterElement returns nil if the rule applies to all keys.
+// filterElement returns the XML form of the rule's prefix and suffix, or nil if the rule applies to all keys.
 func (r *Rule) filterElement() *filterElement {
 	if r.Prefix == "" && r.Suffix == "" {
 		return nil

@@ -36,6 +36,7 @@ func Names() []Name {
 	return []Name{Put, Post, Copy, Complete, Delete, Marker, Expire, ExpireMarker, PutTagging, DeleteTagging}
 }
 
+// group returns the part of the name before the colon, such as "ObjectCreated".
 func (n Name) group() string {
 	group, _, _ := strings.Cut(string(n), ":")
 	return group
@@ -47,7 +48,8 @@ func (n Name) Creates() bool { return n.group() == Put.group() }
 // Tags reports whether the event describes a change of tags.
 func (n Name) Tags() bool { return n.group() == PutTagging.group() }
 
-// WithMarker returns the event for the deletion n, if that has created a delete marker.
+// WithMarker returns the event to report in place of n, which is Delete or Expire, if the deletion has created a delete
+// marker.
 func (n Name) WithMarker() Name { return Name(n.group() + ":DeleteMarkerCreated") }
 
 // In reports whether a pattern, such as "s3:ObjectCreated:*", selects the event.
@@ -91,20 +93,26 @@ type Origin struct {
 	UserAgent string `json:"user_agent,omitempty"`
 }
 
-// Sequencer returns the sequencer of the write that has given its key a timestamp. Sequencers have a fixed width, so they
-// compare as strings.
+// Sequencer returns the sequencer for a write with the timestamp at. Consumers of S3 events compare sequencers to put
+// the events of one key in order. Sequencers have a fixed width, so they compare as strings.
 func Sequencer(at swift.Timestamp) string { return sequencer(at, 0, 0) }
 
-// RemovalSequencer returns the sequencer for the deletion of a version, which need not change the timestamp of its key. It
-// follows the write with the timestamp key, and precedes the next. Deletions between those have the order of their commits.
-// version is zero for the null version.
+// RemovalSequencer returns the sequencer for the deletion of a specific version. Such a deletion need not give the key
+// a new timestamp, so Sequencer cannot order it. key is the timestamp of the key's last write, version is the ID of the
+// deleted version or zero for the null version, and commit is when the deletion took effect.
+//
+// The result sorts after the key's last write and before its next one. Deletions between those two writes sort by
+// commit.
 func RemovalSequencer(key, version, commit swift.Timestamp) string {
+	// The deletion must sort after the write that has created the version, even if the key's timestamp is lost.
 	if created := version.Link(); created.After(key) { // the key's tombstone has been reclaimed
 		key = created
 	}
 	return sequencer(key, commit.Ticks()+1, uint16(version.Ticks()))
 }
 
+// sequencer returns four hexadecimal numbers of fixed width: the ticks and the offset of at, then removal and version.
+// The last two are zero except in a RemovalSequencer.
 func sequencer(at swift.Timestamp, removal int64, version uint16) string {
 	return fmt.Sprintf("%014X%016X%014X%04X", at.Ticks(), at.Offset(), removal, version)
 }
@@ -130,7 +138,9 @@ func (r *Rule) Selects(n Name, key string) bool {
 	return strings.HasPrefix(key, prefix) && strings.HasSuffix(key, suffix) && slices.ContainsFunc(r.Events, r.name(n).In)
 }
 
-// name returns what the rule calls an event. At MinIO an expiry is a removal, so its rules see one unless they ask for expiries.
+// name returns the name under which the rule sees an event. That is n, except for lifecycle expirations, which MinIO
+// reports as ObjectRemoved. A rule without one of Amazon's ARNs sees them as ObjectRemoved too, unless its Events
+// select the LifecycleExpiration event itself.
 func (r *Rule) name(n Name) Name {
 	kind, isExpiry := strings.CutPrefix(string(n), Expire.group())
 	if !isExpiry || r.isAmazon() || slices.ContainsFunc(r.Events, n.In) {
@@ -139,10 +149,12 @@ func (r *Rule) name(n Name) Name {
 	return Name(Delete.group() + kind)
 }
 
-// isAmazon is the opposite of IsMinIO, except for the rule of a listener, which has no ARN.
+// isAmazon reports whether the rule's destination has one of Amazon's ARNs. It is not simply the opposite of IsMinIO:
+// the rule of a ListenBucketNotification request has no ARN, so both are false for it.
 func (r *Rule) isAmazon() bool { return strings.HasPrefix(r.ARN, "arn:aws:") }
 
-// filter returns the prefix and the suffix of the keys. Amazon's rules have them form-encoded, like the key in a record.
+// filter returns the prefix and the suffix that a key must have. In a rule with one of Amazon's ARNs, they are
+// form-encoded like the key in a record ("a+b" for "a b"), so filter decodes them.
 func (r *Rule) filter() (prefix, suffix string) {
 	decode := func(text string) string {
 		if plain, err := url.QueryUnescape(text); err == nil && r.isAmazon() {
@@ -153,7 +165,7 @@ func (r *Rule) filter() (prefix, suffix string) {
 	return decode(r.Prefix), decode(r.Suffix)
 }
 
-// Overlaps reports whether two rules apply to the same event of some key.
+// Overlaps reports whether there is a key and a type of event that both rules select.
 func (r *Rule) Overlaps(o *Rule) bool {
 	prefix, suffix := r.filter()
 	otherPrefix, otherSuffix := o.filter()
@@ -167,10 +179,15 @@ func (r *Rule) Overlaps(o *Rule) bool {
 // IsMinIO reports whether the rule's records have MinIO's shape, and not Amazon's.
 func (r *Rule) IsMinIO() bool { return strings.HasPrefix(r.ARN, "arn:minio:") }
 
-// TargetNames returns the names under which the destination of an ARN may be registered, best first, or nil if the ARN is invalid:
+// TargetNames returns the names under which the target that an ARN refers to may be registered, best first. It returns
+// nil if the ARN has none of these forms:
 //
-//	arn:aws:sqs:REGION:ACCOUNT:NAME, arn:aws:sns:REGION:ACCOUNT:NAME, arn:aws:lambda:REGION:ACCOUNT:function:NAME
-//	arn:minio:sqs:REGION:ID:TYPE, which is "ID-TYPE" or "ID", because MinIO's IDs are unique only within a type
+//	arn:aws:sqs:REGION:ACCOUNT:NAME              NAME
+//	arn:aws:sns:REGION:ACCOUNT:NAME              NAME
+//	arn:aws:lambda:REGION:ACCOUNT:function:NAME  NAME
+//	arn:minio:sqs:REGION:ID:TYPE                 ID-TYPE, then ID
+//
+// ID-TYPE comes first because MinIO's IDs are unique only within a type.
 func TargetNames(arn string) []string {
 	f := strings.Split(arn, ":")
 	switch {

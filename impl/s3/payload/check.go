@@ -38,8 +38,8 @@ func (p *Payload) addHash(h hash.Hash) hash.Hash {
 	return h
 }
 
-// expectSHA256 verifies the body against x-amz-content-sha256. A value that is not a hash
-// matches no body.
+// expectSHA256 adds a check, which runs at the end of the body, that the body has the hash from x-amz-content-sha256. A
+// value that is not a hash matches no body.
 func (p *Payload) expectSHA256(want string) {
 	h := p.addHash(sha256.New())
 	p.checks = append(p.checks, func() *s3err.Error {
@@ -49,12 +49,14 @@ func (p *Payload) expectSHA256(want string) {
 		}
 		return s3err.XAmzContentSHA256Mismatch.New("ClientComputedContentSHA256", want, "S3ComputedContentSHA256", got)
 	})
+	// A checksum with the same algorithm shares the hash, so that the body is hashed only once.
 	if p.sum.algorithm() == "sha256" {
 		p.sumHash = h
 	}
 }
 
-// expectChecksum verifies the checksum, which may arrive in a trailer.
+// expectChecksum adds a check of the client's x-amz-checksum-* value. The check reads that value only at the end of the
+// body, because it may arrive in a trailer.
 func (p *Payload) expectChecksum() {
 	if p.sumHash == nil {
 		p.sumHash = p.addHash(algorithms[p.sum.algorithm()]())
@@ -71,6 +73,7 @@ func (p *Payload) expectChecksum() {
 	})
 }
 
+// expectMD5 adds a check, which runs at the end of the body, that the body has the hash from Content-MD5.
 func (p *Payload) expectMD5(want md5Sum) {
 	h := p.addHash(md5.New())
 	p.checks = append(p.checks, func() *s3err.Error {
@@ -90,7 +93,7 @@ func (p *Payload) Checksum() (name, value string) {
 	return p.sum.name, p.sum.value
 }
 
-// HasChecksum reports whether the body has a checksum, which may still be to come.
+// HasChecksum reports whether p verifies or computes a checksum. Its value may be known only at the end of the body.
 func (p *Payload) HasChecksum() bool { return p.sumHash != nil }
 
 // Size returns the number of data bytes read so far.

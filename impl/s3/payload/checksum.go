@@ -77,7 +77,8 @@ func declaredChecksum(h http.Header) (checksum, *s3err.Error) {
 	return c, checkAlgorithm(h.Get("X-Amz-Sdk-Checksum-Algorithm"), c)
 }
 
-// checkAlgorithm compares the checksum with the algorithm that the SDK declares.
+// checkAlgorithm returns an error if declared, the value of x-amz-sdk-checksum-algorithm, names another algorithm than
+// that of the request's checksum c, or if the request has that header but no checksum.
 func checkAlgorithm(declared string, c checksum) *s3err.Error {
 	switch {
 	case declared == "" || strings.EqualFold(declared, c.algorithm()):
@@ -92,6 +93,9 @@ func multipleChecksumsError() *s3err.Error {
 	return s3err.InvalidRequest.WithMessage("Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.")
 }
 
+// checksumHeaders returns the lower-case name of the x-amz-checksum-ALGORITHM header, if h has one. Several such
+// headers, or an unknown algorithm, are an error. x-amz-checksum-algorithm and x-amz-checksum-type hold no checksum,
+// and are skipped.
 func checksumHeaders(h http.Header) (found []string, f *s3err.Error) {
 	for key := range h {
 		name := strings.ToLower(key)
@@ -110,6 +114,8 @@ func checksumHeaders(h http.Header) (found []string, f *s3err.Error) {
 	return found, nil
 }
 
+// checksumTrailers returns the name of the checksum trailer that x-amz-trailer announces, if any. Several trailers, or
+// one that is not a supported checksum, are an error.
 func checksumTrailers(h http.Header) (found []string, f *s3err.Error) {
 	list := strings.TrimRight(strings.TrimSpace(h.Get("X-Amz-Trailer")), ",")
 	if strings.TrimSpace(h.Get("X-Amz-Trailer")) == "" {

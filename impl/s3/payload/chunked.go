@@ -63,6 +63,8 @@ func midChunkError(err error) error {
 // Read implements io.Reader.
 func (f *chunkReader) Read(b []byte) (int, error) {
 	n := 0
+	// Read goes on until it has some data. After the last byte of data it also reads the rest of the body, so that the
+	// caller gets that byte together with the result of the final checks.
 	for n == 0 || f.got == f.length {
 		if f.left == 0 {
 			if err := f.next(); err != nil {
@@ -78,8 +80,9 @@ func (f *chunkReader) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// readData reads from the current chunk. If only a few bytes were buffered with the chunk
-// header, it adds one direct read, to avoid returning tiny reads.
+// readData reads data of the current chunk, and checks the chunk's signature at its end. Reading the chunk header may
+// have left a few bytes of data in the buffer. So that the caller does not get only those, readData then reads once
+// more.
 func (f *chunkReader) readData(b []byte) (int, error) {
 	b = b[:min(int64(len(b)), f.left)]
 	buffered := f.in.Buffered()
@@ -162,7 +165,8 @@ func (f *chunkReader) readSeparator() error {
 	return nil
 }
 
-// beginChunk parses and validates the size of a chunk.
+// beginChunk parses the hexadecimal size from a chunk header, and makes that chunk the current one. Only the last chunk
+// with data may be smaller than minChunk, so a chunk turns out to be too small only when another with data follows it.
 func (f *chunkReader) beginChunk(digits string) error {
 	f.number++
 	size, err := strconv.ParseInt(strings.TrimSpace(digits), 16, 64)
@@ -178,7 +182,7 @@ func (f *chunkReader) beginChunk(digits string) error {
 	return nil
 }
 
-// readSignature reads "chunk-signature=<hex>".
+// readSignature parses "chunk-signature=<hex>" from a chunk header, and keeps the signature for endChunk to verify.
 func (f *chunkReader) readSignature(params string) error {
 	name, value, _ := strings.Cut(params, "=")
 	f.chunkSignature = strings.TrimSpace(value)
@@ -194,7 +198,8 @@ func (f *chunkReader) readSignature(params string) error {
 	return nil
 }
 
-// end reads the rest of the body after the empty chunk.
+// end finishes the body after the header of the final, empty chunk. It checks that chunk's signature, the trailers and
+// the total length, and returns io.EOF if all are correct.
 func (f *chunkReader) end() error {
 	if err := f.endChunk(); err != nil {
 		return err

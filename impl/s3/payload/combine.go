@@ -24,8 +24,9 @@ var polynomials = map[string]uint64{
 	"crc32": 0xedb88320, "crc32c": 0x82f63b78, "crc64nvme": 0x9a6c9329ac4bc9b5,
 }
 
-// KindOf returns the checksum type of an upload. ok is false if the algorithm is unknown or
-// does not support the requested type.
+// KindOf returns the checksum type of a multipart upload, Composite or FullObject. requested is the type that the
+// client has asked for, or "" for the algorithm's default. ok is false if the algorithm is unknown or does not support
+// the type: only CRCs can be FullObject, and crc64nvme cannot be Composite.
 func KindOf(algorithm, requested string) (kind string, ok bool) {
 	_, crc := polynomials[algorithm]
 	switch {
@@ -41,7 +42,9 @@ func KindOf(algorithm, requested string) (kind string, ok bool) {
 	return requested, requested == Composite && algorithm != "crc64nvme"
 }
 
-// Combine returns the checksum of an object made of parts, or "" if a part has none.
+// Combine computes the checksum of a multipart object from those of its parts, or returns "" if a part has none. A
+// Composite checksum is the hash of the parts' checksums, followed by their number, as in "<base64>-3". A FullObject
+// checksum is the CRC of all the data, which can be computed from the CRCs and sizes of the parts.
 func Combine(algorithm, kind string, parts []Part) string {
 	sums := make([][]byte, 0, len(parts))
 	for _, p := range parts {
@@ -77,6 +80,7 @@ func decodeBigEndian(b []byte) (n uint64) {
 // matrix is a linear map on the bits of a CRC; column i is the image of bit i.
 type matrix [64]uint64
 
+// times multiplies the matrix by the bit vector v, with XOR as the addition.
 func (m *matrix) times(v uint64) (sum uint64) {
 	for i := 0; v != 0; i, v = i+1, v>>1 {
 		if v&1 != 0 {
@@ -86,8 +90,9 @@ func (m *matrix) times(v uint64) (sum uint64) {
 	return sum
 }
 
-// shift returns the CRC of some data followed by n zero bytes, by repeatedly squaring the
-// operator for one zero bit.
+// shift advances a CRC register over n zero bytes. It serves to join CRCs, as zlib's crc32_combine does: the CRC of A
+// followed by B is shift(polynomial, crc(A), len(B)) ^ crc(B). It takes O(log n) steps, because it starts with the
+// matrix for one zero bit and squares it repeatedly.
 func shift(polynomial, crc uint64, n int64) uint64 {
 	m := matrix{polynomial}
 	for i := 1; i < len(m); i++ {

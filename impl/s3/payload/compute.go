@@ -26,8 +26,8 @@ func IsEmptyChecksum(algorithm, value string) bool {
 // Unverified returns a Payload for data that has nothing to verify, such as the source of a copy.
 func Unverified(data io.Reader, length int64) *Payload { return &Payload{in: data, left: length} }
 
-// EnsureChecksum makes p compute a checksum, unless the client has declared one or the algorithm
-// is not supported. It must be called before Read.
+// EnsureChecksum makes p compute a checksum with the algorithm, which Checksum returns at the end of the body. It does
+// nothing if p has a checksum already, or if the algorithm is not supported. It must be called before Read.
 func (p *Payload) EnsureChecksum(algorithm string) {
 	if p.HasChecksum() || !Supported(algorithm) {
 		return

@@ -77,6 +77,7 @@ func Wrap(req *web.Request, sig *signature.Signature, verify bool) (*Payload, *s
 	case digest != nil:
 		p.expectMD5(digest)
 	}
+	// An empty body may never be read, so its checks run at once.
 	if p.left == 0 && !sig.Content.Chunked {
 		if f := p.runChecks(); f != nil {
 			return nil, f
@@ -98,8 +99,8 @@ func removeChunkedHeaders(req *web.Request, length int64) {
 	}
 }
 
-// Codings returns the Content-Encoding to store: list without the transport coding
-// aws-chunked.
+// Codings returns the Content-Encoding to store with an object, given the request's. It removes aws-chunked, which
+// describes only the transfer: "aws-chunked,gzip" gives "gzip".
 func Codings(list string) string {
 	var codings []string
 	for coding := range strings.SplitSeq(list, ",") {
@@ -121,6 +122,8 @@ func (p *Payload) Read(b []byte) (int, error) {
 	for _, h := range p.hashes {
 		_, _ = h.Write(b[:n]) // hash writes cannot fail
 	}
+	// The body ends as soon as the declared length is reached, so that the checks run before the last bytes are
+	// returned.
 	if p.left > 0 {
 		if p.left -= int64(n); p.left <= 0 && err == nil {
 			err = io.EOF
@@ -131,6 +134,7 @@ func (p *Payload) Read(b []byte) (int, error) {
 			err = f
 		}
 	}
+	// After a failed check, the bytes of this read are withheld, and the error is kept for S3Error.
 	if errors.As(err, &p.s3Err) {
 		n, err = 0, swift.E("payload.Read", "", swift.Invalid, err)
 	}

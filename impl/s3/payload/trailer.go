@@ -42,6 +42,9 @@ func (f *chunkReader) readTrailers() error {
 	return s3err.MalformedTrailer.New()
 }
 
+// checkTrailers runs after all trailers have been read. It checks that the announced checksum has arrived and, if the
+// trailers are signed, verifies signed, the value of x-amz-trailer-signature. Payload compares the checksum with the
+// data.
 func (f *chunkReader) checkTrailers(signed string) error {
 	if f.sig.Content.Trailer && signed == "" {
 		return truncatedError()

@@ -40,9 +40,11 @@ const (
 	counterBits = 62
 )
 
-// NewSite returns a name for a copy of a version.
+// NewSite returns a random name. In a HoldHistory, such a name identifies one site's copy of a version. In a
+// TagsHistory, it identifies a change.
 func NewSite() string { return rand.Text()[:nameLength] }
 
+// isName reports whether s has the form of a result of NewSite.
 func isName(s string) bool {
 	return len(s) == nameLength && strings.Trim(s, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
 }
@@ -72,12 +74,14 @@ func (h TagsHistory) String() string {
 	return fmt.Sprintf("%d:%s", h.At, h.ID)
 }
 
-// Change returns the history after a change at a time.
+// Change returns the history for a change of the tags at the time now. The result wins against h even if the clock is
+// behind that of the site which has made the previous change.
 func (h TagsHistory) Change(now time.Time) TagsHistory {
 	return TagsHistory{max(uint64(now.UnixMicro()), h.At+1), NewSite()}
 }
 
-// Merge returns the history of the change that wins.
+// Merge returns the later of two histories. If their times are equal, the greater ID wins, so that all sites choose the
+// same.
 func (h TagsHistory) Merge(o TagsHistory) TagsHistory {
 	if cmp.Or(cmp.Compare(o.At, h.At), cmp.Compare(o.ID, h.ID)) > 0 {
 		return o
@@ -126,7 +130,8 @@ func (h HoldHistory) IsOn() bool {
 	return false
 }
 
-// Change returns the history after a site has placed a hold, or released all.
+// Change returns the history after site has set the legal hold. Turning it on counts one more hold for that site.
+// Turning it off releases all holds that h knows of, from every site. h is not modified.
 func (h HoldHistory) Change(site string, on bool) HoldHistory {
 	next := h.Merge(HoldHistory{site: {}})
 	if on {
@@ -149,8 +154,10 @@ func (h HoldHistory) Merge(o HoldHistory) HoldHistory {
 	return merged
 }
 
-// MergeHistories corrects next, which is the metadata that an update would give a version in place of stored. Where both have a history
-// of an attribute, next gets the merged history and its value. The caller makes that atomic with the update.
+// MergeHistories resolves conflicts between two sites' changes to the tags or the legal hold of a version. stored is
+// the version's current metadata, and next is what an update is about to replace it with. If both have a history for
+// the tags or for the hold, MergeHistories changes next to have the merged history, and the value that follows from it.
+// The caller must make this atomic with the update.
 func MergeHistories(stored, next http.Header) {
 	if text := next.Get(TagsHistorySysmeta); text != "" {
 		mergeTags(stored, next, text)
@@ -160,6 +167,8 @@ func MergeHistories(stored, next http.Header) {
 	}
 }
 
+// mergeTags keeps an older change of the tags from overwriting a newer one. text is the history in next. If the stored
+// history is later, mergeTags replaces the tags in next, and their history, with the stored ones.
 func mergeTags(stored, next http.Header, text string) {
 	have, _ := ParseTagsHistory(stored.Get(TagsHistorySysmeta))
 	sent, _ := ParseTagsHistory(text)
@@ -174,6 +183,8 @@ func mergeTags(stored, next http.Header, text string) {
 	}
 }
 
+// mergeHold merges the stored history of the legal hold with text, the history in next. It puts the result in next, and
+// turns the hold on or off accordingly. Without a stored history, next stays as it is.
 func mergeHold(stored, next http.Header, text string) {
 	have, _ := ParseHoldHistory(HoldHistoryOf(stored))
 	if len(have) == 0 {
@@ -191,8 +202,9 @@ func TagsHistoryOf(metadata http.Header) string {
 	return h.String()
 }
 
-// HoldHistoryOf returns the text of the history of the legal hold in a version's metadata. A history that contradicts the
-// hold does not count. The copy of an object can have inherited such a one.
+// HoldHistoryOf returns the text of the legal hold's history in a version's metadata. It returns Unchanged if the
+// history contradicts the version's actual hold. That can happen if a copy of an object has inherited the history of
+// its source.
 func HoldHistoryOf(metadata http.Header) string {
 	h, _ := ParseHoldHistory(metadata.Get(HoldHistorySysmeta))
 	if h.IsOn() != objectlock.Of(metadata).Hold {

@@ -31,8 +31,9 @@ const (
 	ReplicaHeader = "X-Amz-Apus-Replica"
 	// ACLHeader is "private" for a private object, in the responses to GetObjectAcl and to reads with ReplicaHeader.
 	ACLHeader = "X-Amz-Apus-Acl"
-	// SourceMeta is the ID that a copy has at its source. A copy that is out of order also has, after a space, the ID of the
-	// newest version that must be copied again after it.
+	// SourceMeta is user metadata on a copy in a store that assigns its own version IDs. It holds the version's ID at
+	// the source. If the copy was written out of order, newer versions must be copied again after it. The ID of the
+	// newest of those then follows, after a space.
 	SourceMeta = "X-Amz-Meta-Apus-Version"
 )
 
@@ -59,7 +60,8 @@ const (
 	MarkSysmeta   = "X-Object-Sysmeta-Replication"
 )
 
-// BucketID tells a bucket from others, also from one of its name in another cluster.
+// BucketID returns an ID that distinguishes a bucket from all others. It hashes the creation time with the name, so
+// that buckets with the same name in two clusters get different IDs.
 func BucketID(name string, created swift.Timestamp) string {
 	sum := sha256.Sum256([]byte(name + " " + created.Normal()))
 	return hex.EncodeToString(sum[:16])
@@ -70,7 +72,7 @@ type Config struct {
 	Role         string        `json:"role,omitempty"`
 	Rules        []Rule        `json:"rules"`
 	Destinations []Destination `json:"destinations"`
-	// Scan is when the configuration has asked for the existing objects, or zero.
+	// Scan is the time at which the client asked for the existing objects to be replicated, or zero.
 	Scan swift.Timestamp `json:"scan,omitzero"`
 }
 
@@ -90,7 +92,7 @@ type Rule struct {
 	Legacy bool   `json:"legacy,omitempty"`
 	ARN    string `json:"arn"`
 	Selection
-	// Since is just before the rule has got its selection.
+	// Since is a time just before the rule was stored with its current Selection.
 	Since swift.Timestamp `json:"since"`
 }
 
@@ -107,9 +109,11 @@ type Selection struct {
 	Modifications bool `json:"modifications,omitempty"`
 }
 
-// Covers reports whether a key is one of whose versions the selection may have some.
+// Covers reports whether the selection is enabled and key has its prefix. It does not look at tags, so not every
+// version of a covered key need be selected.
 func (s Selection) Covers(key string) bool { return !s.Disabled && strings.HasPrefix(key, s.Prefix) }
 
+// matches reports whether the selection covers key, and a version with these tags has all the tags that it requires.
 func (s Selection) matches(key string, tags url.Values) bool {
 	wanted, _ := url.ParseQuery(s.Tags) // apus has encoded it
 	for name, values := range wanted {
@@ -137,12 +141,14 @@ func (c *Config) Any(destination string, f func(Rule) bool) bool {
 	return slices.ContainsFunc(c.Rules, func(r Rule) bool { return r.Destination == destination && f(r) })
 }
 
-// ReturnsChanges reports whether some rule replicates the changes of the replicas that a key has.
+// ReturnsChanges reports whether changes to the tags or the lock of a replica with this key are replicated in turn,
+// usually back to its source. That needs a rule with ReplicaModifications.
 func (c *Config) ReturnsChanges(key string) bool {
 	return slices.ContainsFunc(c.Rules, func(r Rule) bool { return r.Modifications && r.Covers(key) })
 }
 
-// Scans reports whether a destination gets existing objects.
+// Scans reports whether an enabled rule replicates existing objects to the destination, which takes a scan of the
+// bucket.
 func (c *Config) Scans(destination string) bool {
 	return c.Any(destination, func(r Rule) bool { return r.Existing && !r.Disabled })
 }
@@ -158,13 +164,14 @@ func (c *Config) Destination(id string) *Destination {
 // Mark is what a version records about its replication when it is written.
 type Mark struct {
 	Replica bool
-	// Begun is when the write began, which is part of the names of its rows.
+	// Begun is when the write began. It is part of the names of the write's rows in the replication queue.
 	Begun swift.Timestamp
-	// Destinations holds the IDs of those that the rules have selected it for.
+	// Destinations holds the IDs of the destinations for which the rules have selected the version.
 	Destinations []string
 }
 
-// String returns the value of MarkSysmeta.
+// String returns the value of MarkSysmeta: "REPLICA" for a replica, and otherwise the timestamp and the destinations,
+// as in "1700000000.00000 ID1 ID2".
 func (m Mark) String() string {
 	if m.Replica {
 		return Replica

@@ -87,7 +87,8 @@ func (e *Error) Summary() string {
 	return string(e.Code) + "." + strings.ReplaceAll(e.Reason, " ", "_")
 }
 
-// Response returns the HTTP response for the error. id is the request ID.
+// Response returns the HTTP response for the error. id is the request ID. After RequestTimeout it closes the
+// connection.
 func (e *Error) Response(id string) *web.Response {
 	resp := web.Text(e.Status, string(e.Document(id)), "application/xml")
 	maps.Copy(resp.Header, e.Header)
@@ -125,7 +126,8 @@ func writeElement(b *bytes.Buffer, name, value string) {
 	b.WriteString("<" + name + ">" + escape(value) + "</" + name + ">")
 }
 
-// escape escapes as little as possible, because clients search these texts.
+// escape escapes text for XML. Unlike xml.EscapeText, it leaves quotes and line feeds alone, because clients search the
+// raw document for certain messages.
 func escape(s string) string {
 	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "\r", "&#13;").Replace(s)
 }
@@ -147,6 +149,7 @@ type codeInfo struct {
 	alias  Code // the code sent to clients, if different
 }
 
+// wireCode returns the code that clients see for c, whose table entry is a.
 func (a codeInfo) wireCode(c Code) Code {
 	if a.alias != "" {
 		return a.alias

@@ -6,8 +6,9 @@ import (
 	"apus/impl/web"
 )
 
-// ExplainUnavailable gives a ServiceUnavailable error a message that names its cause, from the
-// failures of the request and the reason of the error. Other errors stay unchanged.
+// ExplainUnavailable tells the client why it gets ServiceUnavailable. It puts the cause in the message as a sentence,
+// and in web.CauseHeader as a short code. The cause comes from f, the failures recorded while serving the request,
+// unless e.Reason names a more specific one. Other errors stay unchanged.
 func (e *Error) ExplainUnavailable(f web.Failure) {
 	if e.Code != ServiceUnavailable {
 		return

@@ -23,8 +23,9 @@ func (r *request) values(names []string) ([]string, bool) {
 	return all, true
 }
 
-// canonical returns the canonical request of version 4. names lists the signed headers in
-// order, and isSpace selects what is collapsed in their values. order sorts the parameters.
+// canonical returns the canonical request of version 4. names lists the signed headers in order, and values has their
+// values. Clients differ in two details, which are therefore parameters: isSpace selects the characters of which a run
+// in a header's value becomes one space, and order sorts the query parameters.
 func (r *request) canonical(names, values []string, s *Signature, isSpace func(rune) bool, order func(a, b web.Param) int) string {
 	var b strings.Builder
 	b.Grow(512)
@@ -61,7 +62,8 @@ func byNameAndValue(a, b web.Param) int {
 	return cmp.Or(byName(a, b), strings.Compare(a.Value, b.Value))
 }
 
-// writeQuery writes all parameters except the signature.
+// writeQuery writes the canonical query string: the parameters, percent-encoded and sorted by order. For a presigned
+// URL it leaves out X-Amz-Signature.
 func (r *request) writeQuery(b *strings.Builder, presigned bool, order func(a, b web.Param) int) {
 	params := web.ParseQuery(r.RawQuery)
 	for i, p := range params {

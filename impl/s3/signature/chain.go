@@ -18,7 +18,8 @@ func (s *Signature) VerifyTrailers(text, signature string) bool {
 	return s.next(s.stringToSignV4(algorithm+"-TRAILER", s.last.signature, hexSum(text)), signature)
 }
 
-// next appends a link to the chain and verifies it.
+// next reports whether signature is valid for text, the string to sign of a chunk or of the trailers. Either way it
+// records both in s.last, from where the next string to sign and Mismatch take them.
 func (s *Signature) next(text, signature string) bool {
 	s.last = link{text, signature}
 	key := s.key.Load()

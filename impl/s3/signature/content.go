@@ -38,9 +38,9 @@ const unsignedStreaming = "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
 
 const ecdsa = "STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD"
 
-// content parses X-Amz-Content-Sha256. Only a version 4 signature in the headers requires it,
-// and only then can the body be aws-chunked: otherwise a STREAMING-* value is treated as a
-// hash that no body matches.
+// content parses X-Amz-Content-Sha256. mayStream is set if the body may be aws-chunked, which takes a version 4
+// signature in the headers, or an anonymous request with unsigned chunks. X-Amz-Content-Sha256 is then required, and
+// its format is checked. Without mayStream, a STREAMING-* value is treated as a hash that no body matches.
 func (r *request) content(mayStream bool) (Content, *s3err.Error) {
 	sum := r.Header.Get(SumHeader)
 	c, streams := streamingModes[sum]
@@ -69,7 +69,9 @@ func (c Content) CheckFormat() *s3err.Error {
 		"STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER or a valid sha256 value.")
 }
 
-// stream parses the decoded length that an aws-chunked body must declare.
+// stream completes c, for a request that declares an aws-chunked body, with the length from
+// X-Amz-Decoded-Content-Length. Without mayStream it still validates that length, but returns a Content that is not
+// chunked; see content.
 func (r *request) stream(c Content, mayStream bool) (Content, *s3err.Error) {
 	text := r.Header.Get(LengthHeader)
 	var err error

@@ -20,9 +20,9 @@ func badDate() *s3err.Error {
 	return s3err.AccessDenied.WithReason("invalid_date").WithMessage("AWS authentication requires a valid Date or x-amz-date header")
 }
 
-// signedAt returns the signing time from the headers. X-Amz-Date is in layout or HTTP format,
-// and takes precedence over Date, which some clients cannot set. Only signed spellings are
-// used: an "x_amz_date" must not refresh an old request.
+// signedAt returns the signing time from the headers. X-Amz-Date is in layout or HTTP format. It takes precedence over
+// Date, which some clients cannot set. Spellings with underscores are ignored, so that nobody can make an old request
+// look recent by adding an unsigned "x_amz_date".
 func (r *request) signedAt(layout string) (time.Time, *s3err.Error) {
 	name := "x-amz-date"
 	if _, ok := r.lookUp(name); !ok {
@@ -44,6 +44,8 @@ func (r *request) signedAtWithinSkew(layout string) (time.Time, *s3err.Error) {
 	return t, r.checkSkew(t, layout)
 }
 
+// checkSkew returns RequestTimeTooSkewed if t differs from the server's time by more than r.Skew. layout formats t in
+// the error.
 func (r *request) checkSkew(t time.Time, layout string) *s3err.Error {
 	if seconds := t.Unix() - r.now.Unix(); max(seconds, -seconds) > int64(r.Skew/time.Second) {
 		return s3err.RequestTimeTooSkewed.New("RequestTime", t.UTC().Format(layout), "ServerTime", errorTime(r.now),

@@ -10,8 +10,10 @@ import (
 	"apus/impl/web"
 )
 
-// Diagnose explains why a signature does not match. A signature does not reveal what was signed,
-// so Diagnose tries the usual mistakes in turn. The result is for the server's operator, not for the client.
+// Diagnose explains why a signature does not match, or returns "" if it has nothing to tell. A signature does not
+// reveal what was signed, so for version 4 Diagnose signs variants of the request with the usual mistakes until one
+// gives the client's signature. For version 2 it only shows the expected string to sign. The result is for the server's
+// operator, not for the client.
 func (s *Signature) Diagnose(req *web.Request) string {
 	secret := s.refused.Load()
 	if s.Version == 2 && s.checked.Load() {
@@ -57,6 +59,8 @@ const (
 	queryLine
 )
 
+// hideToken truncates the session token if line, from a canonical request or a string to sign, is the header that holds
+// it.
 func hideToken(line string) string {
 	if token, ok := strings.CutPrefix(line, "x-amz-security-token:"); ok {
 		return "x-amz-security-token:" + web.DefaultSecrets.Cut(token)
@@ -64,7 +68,8 @@ func hideToken(line string) string {
 	return line
 }
 
-// alternatives returns the name of a line of a canonical request, and what a client may have signed instead.
+// alternatives guesses what a client may have signed in place of line i of the server's canonical request, for example
+// because a proxy has changed the request on its way. part describes the line for a message, such as "path".
 func alternatives(lines []string, i int, req *web.Request) (part string, others []string) {
 	const maxParams = 32
 	switch line := lines[i]; {

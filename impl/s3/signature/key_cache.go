@@ -17,8 +17,9 @@ const (
 	maxCachedScope = 128  // clients choose the region in the scope
 )
 
-// verify returns the signing key, or nil if it has not produced the signature. Only the key of a
-// valid signature is remembered.
+// verify checks a signature with the signing key for in, which it takes from the cache or derives. It returns the key
+// if the signature is valid, and otherwise nil. Only the key of a valid signature is cached, so a client that lacks the
+// secret cannot fill the cache.
 func (c *KeyCache) verify(in keyInputs, signed link) []byte {
 	key := c.get(in)
 	cached := key != nil

@@ -12,8 +12,9 @@ import (
 	"apus/impl/web"
 )
 
-// ReadQueryProtocol is Read for a request to IAM or STS, whose signature always covers the parameters in the URL and the body.
-// Any region is accepted, because SDKs sign for IAM's global one.
+// ReadQueryProtocol is like Read, for a request to IAM or STS, which use Amazon's Query protocol. There the signature
+// always covers the parameters in both the URL and the body. Any region is accepted, because SDKs sign IAM requests for
+// Amazon's global region, whichever region the server has.
 func ReadQueryProtocol(req *web.Request, body []byte, set Settings, now time.Time) (*Signature, *s3err.Error) {
 	set.AnyRegion = true
 	r := &request{Request: req, Settings: set, now: now, bodySum: hexSum(string(body))}
@@ -29,11 +30,13 @@ func ReadQueryProtocol(req *web.Request, body []byte, set Settings, now time.Tim
 	return r.parametersV2(params)
 }
 
+// incomplete returns the error for a request to IAM or STS whose signature parameters are missing or malformed.
 func incomplete(message string) *s3err.Error {
 	return s3err.AccessDenied.WithReason("invalid_query_auth").WithMessage("%s", message)
 }
 
-// parametersV2 parses version 2 of IAM and STS. Unlike that of S3, it signs the host and all parameters.
+// parametersV2 parses a version 2 signature from the parameters of a request to IAM or STS. Unlike version 2 of S3, it
+// covers the host and all parameters.
 func (r *request) parametersV2(params url.Values) (*Signature, *s3err.Error) {
 	method := params.Get("SignatureMethod")
 	if params.Get("SignatureVersion") != "2" || method != "HmacSHA256" && method != "HmacSHA1" {
@@ -62,7 +65,8 @@ func (r *request) parametersV2(params url.Values) (*Signature, *s3err.Error) {
 	return s, nil
 }
 
-// checkTimeParameter checks Timestamp or Expires, of which a request has one.
+// checkTimeParameter returns an error unless the request has exactly one of the parameters Timestamp, which must be
+// close to the server's time, and Expires, which must not have passed.
 func (r *request) checkTimeParameter(params url.Values) *s3err.Error {
 	text := params.Get("Timestamp") + params.Get("Expires")
 	at, err := time.Parse(time.RFC3339, text)

@@ -86,6 +86,7 @@ func Read(req *web.Request, bucketInHost string, set Settings, now time.Time) (*
 	return (&request{Request: req, Settings: set, now: now, bucket: bucketInHost}).read()
 }
 
+// read parses the signature, and adds the session token from the headers or the query.
 func (r *request) read() (*Signature, *s3err.Error) {
 	if r.sent = r.Sent; r.sent == nil {
 		r.sent = r.Header
@@ -99,6 +100,8 @@ func (r *request) read() (*Signature, *s3err.Error) {
 
 const tokenHeader = "X-Amz-Security-Token"
 
+// parse detects the version of the signature and whether it is in the URL or the headers, and parses it. Both results
+// are nil for an unsigned request.
 func (r *request) parse() (*Signature, *s3err.Error) {
 	auth, signed := r.Header["Authorization"]
 	query := r.Query()
@@ -117,7 +120,8 @@ func (r *request) parse() (*Signature, *s3err.Error) {
 	return nil, nil
 }
 
-// None returns the placeholder signature of an anonymous request.
+// None returns a Signature for an anonymous request. It has only the Content, which is needed to decode and verify the
+// body. Such a body can be aws-chunked only with unsigned chunks.
 func None(req *web.Request) (*Signature, *s3err.Error) {
 	r := &request{Request: req, sent: req.Header}
 	s := &Signature{}
@@ -138,8 +142,11 @@ func (s *Signature) Proof() *web.Proof {
 	return p
 }
 
-// check reports whether secret produced the signature. For version 4 it keeps the derived key,
-// to verify the signatures in the body. Sub-requests may call it concurrently.
+// check reports whether secret has produced the signature, for the regular string to sign or for a variant that some
+// clients use. Auth filters call it as Proof.Check, and may do so concurrently for sub-requests.
+//
+// For version 4 it remembers the outcome. After a success it keeps the signing key, which verifies the signatures in
+// the body, and the secret, so that later calls are cheap. After a failure it keeps the secret for Diagnose.
 func (s *Signature) check(secret string) bool {
 	s.checked.Store(true)
 	if s.Version == 2 {
@@ -165,7 +172,8 @@ func (s *Signature) check(secret string) bool {
 // equal compares in constant time.
 func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-// Unauthenticated returns the error for a request that no auth filter has accepted.
+// Unauthenticated returns the error for a request that no auth filter has accepted. If no filter has tried a secret,
+// none knows the access key, and the error is InvalidAccessKeyId. Otherwise it is SignatureDoesNotMatch.
 func (s *Signature) Unauthenticated() *s3err.Error {
 	if !s.checked.Load() {
 		return s3err.InvalidAccessKeyID.New("AWSAccessKeyId", s.AccessKey)
@@ -188,7 +196,8 @@ func (s *Signature) Mismatch() *s3err.Error {
 	return s3err.SignatureDoesNotMatch.New(fields...)
 }
 
-// begin sets the first link of the chain.
+// begin records the request's string to sign and the signature that the client has sent. They are the first link of the
+// chain that the signatures of the body's chunks continue.
 func (s *Signature) begin(text, signature string) {
 	s.head = link{text, signature}
 	s.last = s.head

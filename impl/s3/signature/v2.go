@@ -61,15 +61,17 @@ func (r *request) urlV2() (*Signature, *s3err.Error) {
 
 var headerName = regexp.MustCompile("^[\\w!#$%&'*+.^`|~-]+$")
 
-// addHeadersFromQuery treats parameters as if the client had sent them as headers, which version 2 signs. SDKs put
-// the signer's headers there because another party sends the request.
+// addHeadersFromQuery copies the parameters x-amz-*, Content-MD5 and Content-Type of a version 2 URL into the request's
+// headers, where the signature covers them. SDKs move these headers into the query when they presign a URL, because
+// another party will send the request. If the request also has such a header, the values must be equal.
 func (r *request) addHeadersFromQuery() *s3err.Error {
 	for _, p := range web.ParseQuery(r.RawQuery) {
 		name := strings.ToLower(p.Name)
 		if !strings.HasPrefix(name, amzPrefix) && name != "content-md5" && name != "content-type" {
 			continue
 		}
-		// Otherwise the holder of a URL could pass several lines of the string to sign for one header.
+		// Without this check, the holder of a URL could put a line feed in a parameter, and so pass off several signed
+		// headers as one. The string to sign would stay the same, but the other headers would lose their effect.
 		if !headerName.MatchString(p.Name) || strings.ContainsFunc(p.Value, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }) {
 			return s3err.AccessDenied.WithReason("invalid_query_auth").WithMessage("The parameter %.64q is not a valid header.", p.Name)
 		}
@@ -98,6 +100,9 @@ func (r *request) checkExpiryV2(expires string) *s3err.Error {
 	return nil
 }
 
+// finishV2 does the work that headerV2 and urlV2 share. It checks that no header lacks a required signature, and
+// completes s with the string to sign and its accepted variants. date is the text for the date line of that string.
+// finishV2 does not verify the signature, because that needs the secret; see Signature.check.
 func (r *request) finishV2(s *Signature, date, signature string) (*Signature, *s3err.Error) {
 	// Content-Type is signed too, but the server never takes it from another spelling.
 	isSigned := func(name string) bool { return strings.HasPrefix(name, amzPrefix) || name == "content-md5" }
@@ -113,6 +118,8 @@ func (r *request) finishV2(s *Signature, date, signature string) (*Signature, *s
 		// boto3 requests "/bucket" but signs "/bucket/".
 		s.altText = r.stringToSignV2(date, "/")
 	}
+	// A client may add the session token to a URL after signing it, so strings to sign without the token are accepted
+	// too.
 	if token := r.value(strings.ToLower(tokenHeader)); s.Presigned && token != "" { // it only selects the secret
 		line := "\n" + strings.ToLower(tokenHeader) + ":" + token + "\n"
 		s.tokenless = []string{strings.Replace(s.head.text, line, "\n", 1), strings.Replace(s.altText, line, "\n", 1)}
@@ -173,8 +180,8 @@ var subresources = [...]string{
 	"tagging", "torrent", "uploadId", "uploads", "versionId", "versioning", "versions", "website",
 }
 
-// unsignable lists subresources that clients do not sign in version 2, so the holder of a URL
-// could add them.
+// unsignable lists the subresources that clients do not sign in version 2. urlV2 refuses them, because the holder of a
+// presigned URL could otherwise add one and so turn the request into another operation.
 var unsignable = [...]string{"apus-comparison", "apus-import", "apus-replication", "attributes", "encryption", "events", "legal-hold", "ownershipControls", "policyStatus", "retention"}
 
 func (s *Signature) signV2(secret, text string) string {

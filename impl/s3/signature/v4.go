@@ -45,7 +45,7 @@ func (r *request) headerV4(auth string) (*Signature, *s3err.Error) {
 	return r.finishV4(s, c, signedHeaders, signature)
 }
 
-// urlV4 parses the same fields from query parameters.
+// urlV4 parses the version 4 signature of a presigned URL from its X-Amz-… query parameters.
 func (r *request) urlV4() (*Signature, *s3err.Error) {
 	query := r.Query()
 	t, f := r.checkExpiryV4()
@@ -100,6 +100,7 @@ func (r *request) checkExpiryV4() (time.Time, *s3err.Error) {
 	return t, f
 }
 
+// urlSignedAt returns the signing time of a presigned URL, from the parameter X-Amz-Date or else from the headers.
 func (r *request) urlSignedAt() (time.Time, *s3err.Error) {
 	text, ok := r.Query()["X-Amz-Date"]
 	if !ok {
@@ -112,7 +113,11 @@ func (r *request) urlSignedAt() (time.Time, *s3err.Error) {
 	return t, nil
 }
 
+// finishV4 does the work that headerV4 and urlV4 share. It checks the credential's scope and that no header lacks a
+// required signature, and completes s with the canonical request and the string to sign. It does not verify the
+// signature, because that needs the secret; see Signature.check.
 func (r *request) finishV4(s *Signature, c credential, signedHeaders, signature string) (*Signature, *s3err.Error) {
+	// Only a request to IAM or STS has a bodySum. Its scope may name either of these services.
 	service := s3Service
 	if r.bodySum != "" {
 		if service = "sts"; c.service == "iam" {

@@ -61,7 +61,7 @@ func Read(elements []*document.Element, limit int) (List, error) {
 	return list.validated(limit)
 }
 
-// FromHeader parses x-amz-tagging, which is a query string.
+// FromHeader parses and validates the tags of an object in x-amz-tagging, which is a query string such as "a=1&b=2".
 func FromHeader(value string) (List, error) {
 	list, keys := Decode(value), map[string]bool{}
 	for _, t := range list {

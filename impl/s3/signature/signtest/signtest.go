@@ -70,6 +70,8 @@ func (c Client) scope() string {
 	return c.Now.UTC().Format("20060102") + "/" + c.Region + "/s3/aws4_request"
 }
 
+// sign returns the signature for a string to sign that consists of kind, the time, the scope and lines. The loop
+// derives the signing key from the parts of the scope, and its last round signs the text.
 func (c Client) sign(kind string, lines ...string) string {
 	key := []byte("AWS4" + c.Secret)
 	text := strings.Join(append([]string{kind, c.Now.UTC().Format(dateLayout), c.scope()}, lines...), "\n")
