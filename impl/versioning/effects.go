@@ -24,7 +24,8 @@ func (o *objectRequest) authorize(ctx context.Context, id string) *web.Response 
 	return info.AuthorizeWrite(ctx, o.next, o.req)
 }
 
-// effectsOn returns the effects of a request for a version.
+// effectsOn returns what a request with a version-id does in terms of access control, such as reading or destroying the
+// version. These effects are unrelated to those of package decision.
 func (o *objectRequest) effectsOn(ctx context.Context, version effect.Target) []effect.Effect {
 	if key := effect.TargetOf(o.path); key.Part { // its container has no versions, so only null names it
 		return nil

@@ -36,7 +36,8 @@ func (o *objectRequest) eventual(bucket *info.ContainerInfo) *eventualRequest {
 	}
 }
 
-// serve dispatches the request. client is the unchanged request, id its version-id, and at that as a timestamp.
+// serve dispatches the request. client is the unchanged request, id is its version-id, and at is that ID as a
+// timestamp.
 func (o *eventualRequest) serve(ctx context.Context, client *web.Request, id string, at swift.Timestamp) *web.Response {
 	switch {
 	case IsRewrite(client):

@@ -16,8 +16,9 @@ import (
 	"apus/impl/web"
 )
 
-// archiveCurrent archives the current object if it is a plain one, and returns the state that
-// it found. It returns an error response if the client's request must not proceed.
+// archiveCurrent runs before a write replaces the current object. If that is a plain object (one that was written while
+// versioning was off), archiveCurrent copies it to the versions container. It returns the state of the key that it
+// found, or an error response if the client's request must not proceed.
 func (o *eventualRequest) archiveCurrent(ctx context.Context) (versioned.Current, *web.Response) {
 	for range maxRepairs {
 		cur, errResp := o.archiveOnce(ctx)
@@ -45,6 +46,9 @@ func (o *eventualRequest) archiveCurrent(ctx context.Context) (versioned.Current
 	return versioned.Current{}, web.NewResponse(http.StatusServiceUnavailable)
 }
 
+// archiveOnce is one round of archiveCurrent. For S3, the copy becomes the null version and must not be lost. So
+// archiveOnce copies again if an earlier copy or a tombstone under the same ID supersedes it, and then waits for the
+// copy's row.
 func (o *eventualRequest) archiveOnce(ctx context.Context) (versioned.Current, *web.Response) {
 	cur, superseded, errResp := o.archive(ctx, copyPlan{order: asOriginal})
 	archived := errResp == nil && !superseded && cur.Plain
@@ -66,7 +70,8 @@ func (o *eventualRequest) archiveOnce(ctx context.Context) (versioned.Current, *
 	return cur, errResp
 }
 
-// copyOrder says where the S3 API places the copy of a plain object among the writes to its ID.
+// copyOrder says how the S3 API chooses the timestamp for the archived copy of a plain object. That timestamp decides
+// whether the copy wins against other writes to the same version ID. A rival is a copy that is already stored there.
 type copyOrder int
 
 const (
@@ -85,7 +90,9 @@ type copyPlan struct {
 	at    swift.Timestamp
 }
 
-// planSecondCopy returns the plan for replacing what head describes: a copy, a tombstone or nothing.
+// planSecondCopy chooses the timestamp for another copy of a plain object, after the first copy was superseded. head is
+// the response to a HEAD of the version ID, and shows what the new copy must replace: a rival copy, a tombstone or
+// nothing.
 func (o *eventualRequest) planSecondCopy(head *web.Response) copyPlan {
 	now, stored := o.mover.Now(), o.parseCurrent(head).Modified
 	switch rival := head.OK() && !o.lockedBucket; {
@@ -102,8 +109,9 @@ func (o *eventualRequest) planSecondCopy(head *web.Response) copyPlan {
 	return copyPlan{afterAll, now}
 }
 
-// archiveAgain replaces the copy or tombstone that is stored under id. It chooses the timestamp before it reads
-// the object: a deletion of the null version that the read misses is then later, however slow the copy is.
+// archiveAgain copies the plain object once more, to replace the copy or tombstone that is stored under id. Its results
+// are those of archive. It chooses the timestamp before it reads the object. If the null version is deleted after that
+// read, the deletion therefore has the later timestamp and wins, however slow the copy is.
 func (o *eventualRequest) archiveAgain(
 	ctx context.Context, id swift.Timestamp,
 ) (cur versioned.Current, superseded bool, errResp *web.Response) {
@@ -120,8 +128,11 @@ func (o *eventualRequest) archiveAgain(
 	return cur, superseded, errResp
 }
 
-// archive copies a plain current object to the versions container. The plan applies to S3, for which
-// superseded reports that the copy has lost to another write.
+// archive reads the current object, and copies it to the versions container if it is a plain object. It returns the
+// state that it has read. It also refuses a PUT with If-None-Match: * if the key exists.
+//
+// plan and superseded apply only to S3, where the copy becomes the null version. superseded reports that the copy was
+// not stored, because its version ID already has a write with the same or a later timestamp.
 func (o *eventualRequest) archive(
 	ctx context.Context, plan copyPlan,
 ) (cur versioned.Current, superseded bool, errResp *web.Response) {
@@ -177,9 +188,12 @@ func (o *eventualRequest) archive(
 	return cur, o.s3() && stored.Status == http.StatusAccepted, o.checkVersionWrite(stored)
 }
 
-// copyTimestamp returns the timestamp for the archived copy of a plain object. Two copies with different metadata
-// get different offsets, or the replicas could disagree for good. An erasure-coded object without an offset gets
-// none, because Python Swift before 2.37.1 can rebuild a corrupt fragment of one that has.
+// copyTimestamp returns the timestamp for the archived copy of a plain object, which was opened for reading at opened.
+// It is the object's own timestamp plus an offset that grows with the time of the last POST. If two copies with
+// different metadata had the same timestamp, the replicas could disagree for good.
+//
+// The copy of an erasure-coded object gets no offset unless the object has one, because Python Swift before 2.37.1 can
+// rebuild a corrupt fragment of an object with an offset.
 func (o *eventualRequest) copyTimestamp(cur versioned.Current, opened swift.Timestamp) swift.Timestamp {
 	if o.coded && cur.Written.Offset() == 0 {
 		return cur.Written
@@ -187,7 +201,9 @@ func (o *eventualRequest) copyTimestamp(cur versioned.Current, opened swift.Time
 	return cur.Written.Copied(cur.Modified, opened)
 }
 
-// secondCopyTimestamp adds to stamp what copyTimestamp has added to written, the object's timestamp, to get first.
+// secondCopyTimestamp returns the timestamp for a copy that replaces a rival copy. stamp is the planned timestamp,
+// written is the object's own, and first is the result of copyTimestamp. The offset that copyTimestamp has added to
+// written is carried over to stamp, so that second copies with different metadata also get different timestamps.
 func secondCopyTimestamp(stamp, first, written swift.Timestamp) swift.Timestamp {
 	switch {
 	case !stamp.IsRewrite():
@@ -198,9 +214,10 @@ func secondCopyTimestamp(stamp, first, written swift.Timestamp) swift.Timestamp 
 	return stamp
 }
 
-// updateLockedCopy gives the locked version id, which cannot be replaced, the tags, ACL and lifecycle marks of the object with
-// header h. It returns 503 unless both have the same data. The proxy adds the object's lock to that version before it
-// replaces the object.
+// updateLockedCopy serves a plain object, with header h, whose earlier copy under id cannot be replaced because Object
+// Lock protects it. Instead of copying again, it POSTs the object's tags, ACL and lifecycle marks to that copy. It
+// returns 503 unless the object and the copy have the same ETag. The lock is not transferred here: the proxy adds the
+// object's lock to the copy before it replaces the object.
 func (o *eventualRequest) updateLockedCopy(ctx context.Context, id swift.Timestamp, h http.Header) *web.Response {
 	head := o.head(ctx, id)
 	if head.Discard(); !head.OK() || web.BareETag(head.Header.Get("Etag")) != web.BareETag(h.Get("Etag")) {

@@ -32,9 +32,10 @@ const (
 	maxClockWait = time.Second
 )
 
-// orderAfter chooses the id of a conditional write's version, which must be newer than the object
-// on which the condition holds. The proxy app refuses the link if it is not, so the id has to be
-// after cur even if another proxy's clock is ahead.
+// orderAfter chooses the version ID of a conditional write, and sets it in the request's header. The ID must be newer
+// than cur, the object on which the condition is evaluated, or the proxy app refuses the link. cur can be dated in the
+// future if another proxy's clock is ahead. orderAfter then sleeps for up to maxClockWait, or else takes an ID just
+// after cur. It never changes an X-Timestamp that the caller has set.
 func (o *eventualRequest) orderAfter(ctx context.Context, cur versioned.Current) {
 	lead := cur.Modified.Time().Sub(o.mover.Clock.Now())
 	if given, err := swift.ParseTimestamp(o.req.Header.Get("X-Timestamp")); err == nil {
@@ -48,7 +49,8 @@ func (o *eventualRequest) orderAfter(ctx context.Context, cur versioned.Current)
 	}
 	id, last := o.mover.Now(), cur.Modified
 	if !id.After(last) {
-		// Concurrent writes must not share an id: the one that loses deletes its version. The next tick is that of a rewrite.
+		// Concurrent writes must not share an ID, because the one that loses deletes its version. The ID is at least
+		// two ticks after the object, because a rewrite of the object takes the next tick.
 		id = o.idsAhead.Next(swift.NewTimestamp(last.Ticks()+2+rand.Int64N(idJitter), 0).Time())
 	}
 	o.req.Header.Set("X-Timestamp", id.Internal())
@@ -68,8 +70,9 @@ func (o *eventualRequest) rollBackVersion(ctx context.Context, id swift.Timestam
 	return o.removeUnlinked(ctx, id, resp)
 }
 
-// removeUnlinked removes a version or delete marker that this request has stored and has not made
-// current. It returns resp, or 503 if the version may remain.
+// removeUnlinked deletes a version or delete marker that this request has stored and has not made current. It repairs
+// the link if a concurrent request has moved it to that version. It returns resp, or an error response if the version
+// may remain or the link cannot be checked.
 func (o *eventualRequest) removeUnlinked(ctx context.Context, id swift.Timestamp, resp *web.Response) *web.Response {
 	r := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
 	r.Header.Set(swift.BackendAllowReservedNames, "true")

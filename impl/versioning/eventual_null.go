@@ -17,8 +17,9 @@ import (
 	"apus/impl/web"
 )
 
-// Only its row leads to a null version in the versions container, and a row in async_pending is in no
-// listing. A write therefore replaces the plain object or the link only after confirmNullRow.
+// An archived null version can be found only through its row in the listing of the versions container, and a row that
+// is still in async_pending appears in no listing. So a write that has stored a null version calls confirmNullRow
+// before it replaces the plain object or the link.
 
 // confirmNullRow repeats its listing after delays that double from firstRowDelay to lastRowDelay,
 // about 3 seconds in total.
@@ -27,9 +28,9 @@ const (
 	lastRowDelay  = 32 * firstRowDelay
 )
 
-// confirmNullRow returns 503 unless every later listNulls finds the null version that has just been
-// stored under id. It waits for the row, because object servers respond after container_update_timeout
-// even if the update is still in progress.
+// confirmNullRow waits until the null version that has just been stored under id has a row that every later listNulls
+// will find. It returns 503 if the row is still needed and does not appear. The wait is necessary because object
+// servers respond after container_update_timeout, even if the container update is still in progress.
 func (o *eventualRequest) confirmNullRow(ctx context.Context, id swift.Timestamp) *web.Response {
 	for delay := firstRowDelay; ; delay *= 2 {
 		if missing, errResp := o.lacksNullRow(ctx, id); !missing {
@@ -57,8 +58,8 @@ func (o *eventualRequest) lacksNullRow(ctx context.Context, id swift.Timestamp) 
 	return !isTombstone(head) && (!head.OK() || isNull(head.Header, id.Internal())), nil
 }
 
-// deleteVersions deletes noncurrent versions with pre-authorized requests. It reports in h
-// which multipart upload has lost its object.
+// deleteVersions deletes noncurrent versions with pre-authorized requests. If one of them came from a multipart upload,
+// it copies swift.BackendReplacedUploadID, the ID of that upload, to the response header h.
 func (o *eventualRequest) deleteVersions(ctx context.Context, ids []swift.Timestamp, h http.Header) *web.Response {
 	for _, id := range ids {
 		req := o.mover.Request(o.req, http.MethodDelete, o.version, o.versionPath(id))
@@ -77,9 +78,12 @@ func (o *eventualRequest) deleteVersions(ctx context.Context, ids []swift.Timest
 	return nil
 }
 
-// dropHiddenNulls removes all null versions except the key's visible one, whose id it returns.
-// It must run before that one is archived or deleted, or a hidden one could take its place. A request
-// that may still be refused must set keepNewer, because a newer one can belong to a DELETE in progress.
+// dropHiddenNulls cleans up after failed writes, which can leave a key with several null versions. Clients see one of
+// them (see chooseNull), whose ID it returns. It deletes the others, the hidden ones, unless they have had a lock. It
+// must run before the visible one is archived or deleted, or a hidden one could take its place.
+//
+// keepNewer spares those that are newer than the visible one, because they can belong to a DELETE in progress. A
+// request that may still be refused must set it. droppedNewer reports that such a newer one has been deleted.
 func (o *eventualRequest) dropHiddenNulls(
 	ctx context.Context, cur versioned.Current, keepNewer bool,
 ) (id swift.Timestamp, droppedNewer bool, errResp *web.Response) {
@@ -147,7 +151,8 @@ func (o *eventualRequest) deleteNull(ctx context.Context) *web.Response {
 	return web.NewResponse(http.StatusNotFound)
 }
 
-// deletePlain deletes a null version that is stored under the object's own name.
+// deletePlain serves the S3 DELETE of the null version if that is the plain object cur, which is stored under the key's
+// own name. The newest remaining version becomes current.
 func (o *eventualRequest) deletePlain(ctx context.Context, cur versioned.Current) *web.Response {
 	next, errResp := o.newest(ctx, cur, cur.ID)
 	if errResp != nil {
@@ -188,8 +193,9 @@ func (o *eventualRequest) deletePlain(ctx context.Context, cur versioned.Current
 	return resp
 }
 
-// deleteReplacedPlain continues a conditional DELETE that got resp, a 404 or 412, for the plain object cur.
-// A concurrent write may have archived the object, and the condition then applies to the copy.
+// deleteReplacedPlain continues a conditional DELETE of the plain object cur, after the attempt got resp, a 404 or 412.
+// If the object is unchanged, the 412 stands. If another plain object has replaced it, the client gets 409. Otherwise a
+// concurrent write may have archived the object, so the DELETE and its condition are applied to the copy.
 func (o *eventualRequest) deleteReplacedPlain(ctx context.Context, cur versioned.Current, resp *web.Response) *web.Response {
 	now, errResp := o.loadCurrent(ctx)
 	if errResp == nil && now.Plain && now.Written == cur.Written && resp.Status == http.StatusPreconditionFailed {
@@ -206,8 +212,9 @@ func (o *eventualRequest) deleteReplacedPlain(ctx context.Context, cur versioned
 	return o.deleteAndRelink(ctx, cur.ID)
 }
 
-// dropTentativeNulls removes the null markers of earlier conditional DELETEs, after another conditional
-// request has deleted the object that they were for.
+// dropTentativeNulls runs after a conditional request has deleted the plain object. Earlier conditional DELETEs of that
+// object may have left null delete markers, which they write before their condition is evaluated (see tentativeHeader).
+// dropTentativeNulls deletes those whose ID is older than before.
 func (o *eventualRequest) dropTentativeNulls(ctx context.Context, before swift.Timestamp) *web.Response {
 	stored, errResp := o.listNulls(ctx)
 	for _, id := range stored {

@@ -27,6 +27,7 @@ func (o *eventualRequest) put(ctx context.Context) *web.Response {
 	if errResp != nil {
 		return errResp
 	}
+	// A caller that has chosen the timestamp may be repeating an earlier attempt, whose version can already exist.
 	mayRepeat := o.req.Header.Get("X-Timestamp") != ""
 	if o.conditional() {
 		o.orderAfter(ctx, cur)
@@ -83,8 +84,9 @@ func (c *countingBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// putVersion stores the client's body as a version. It calls onSent once the body has been
-// read.
+// putVersion stores the client's body as the version id, and returns what the link needs to know about it. It calls
+// onSent once the body has been read. If the ID already has a write, putVersion sets target.existed and reads what is
+// stored. A response that it returns ends the request; this is a 202 if the version has been deleted since.
 func (o *eventualRequest) putVersion(ctx context.Context, id swift.Timestamp, onSent func() bool) (target, *web.Response) {
 	put := o.versionUpload(id)
 	o.markTentative(put.Header)
@@ -196,7 +198,8 @@ func (t *target) addHeaders(resp *web.Response) *web.Response {
 	return resp
 }
 
-// delete writes a delete marker, then deletes the link. A null marker replaces the null version.
+// delete serves a DELETE without a version-id: it writes a delete marker, and then deletes the link or plain object.
+// null is set if versioning is suspended. The marker then has the ID "null" and replaces the null version.
 func (o *eventualRequest) delete(ctx context.Context, null bool) *web.Response {
 	hasTimestamp := o.req.Header.Get("X-Timestamp") != ""
 	cur, errResp := o.prepareMarker(ctx, null)
@@ -216,6 +219,7 @@ func (o *eventualRequest) delete(ctx context.Context, null bool) *web.Response {
 		}
 	}
 	resp := o.next.Serve(ctx, o.req)
+	// A 409 means that this DELETE has lost to another write of the key.
 	lost := resp.Status == http.StatusConflict
 	switch {
 	case o.conditional() && !resp.OK(), lost && o.s3() && hasTimestamp:
@@ -241,7 +245,8 @@ func (o *eventualRequest) delete(ctx context.Context, null bool) *web.Response {
 	return o.dropNullsBefore(ctx, id, cur, resp)
 }
 
-// prepareMarker returns the current state, after archiving a plain object that the delete marker does not replace.
+// prepareMarker returns the state of the key before a delete marker is written. It first archives a plain object,
+// unless the marker is a null marker, which replaces that object.
 func (o *eventualRequest) prepareMarker(ctx context.Context, null bool) (versioned.Current, *web.Response) {
 	if !null {
 		return o.archiveCurrent(ctx)
@@ -249,7 +254,9 @@ func (o *eventualRequest) prepareMarker(ctx context.Context, null bool) (version
 	return o.loadCurrent(ctx)
 }
 
-// putMarker writes the delete marker.
+// putMarker writes the delete marker and returns its ID. cur is the state of the key, null asks for a null marker, and
+// hasTimestamp tells whether the caller has sent an X-Timestamp. If it has not, putMarker sets that header in the
+// request, so that the DELETE of the link has the marker's timestamp.
 func (o *eventualRequest) putMarker(
 	ctx context.Context, cur versioned.Current, null, hasTimestamp bool,
 ) (id swift.Timestamp, errResp *web.Response) {
@@ -278,6 +285,7 @@ func (o *eventualRequest) putMarker(
 		h.Set("If-None-Match", "*") // its timestamp would beat a version with that ID
 	}
 	marker := o.mover.PutMarker(context.WithoutCancel(ctx), o.req, o.version, o.versionPath(id), at, h)
+	// A 202 means that another write has the same ID. The request fails unless it can use that write as its marker.
 	if marker.Status == http.StatusAccepted && (o.ownsMarker(hasTimestamp) || !hasTimestamp && !o.canShareMarker(ctx, id)) {
 		marker.Discard()
 		return id, web.NewResponse(http.StatusServiceUnavailable)
@@ -292,8 +300,9 @@ func (o *eventualRequest) putMarker(
 	return id, nil
 }
 
-// ownsMarker reports whether the DELETE removes its marker if it is rejected. It must then not use a
-// marker that another request has stored. Other DELETEs keep theirs, which a concurrent one may share.
+// ownsMarker reports whether this DELETE removes its delete marker again if the deletion of the link is rejected. Such
+// a DELETE must not use a marker that another request has stored under the same ID. All other DELETEs leave their
+// marker in place, so two of them with the same timestamp can share one.
 func (o *eventualRequest) ownsMarker(hasTimestamp bool) bool {
 	return o.conditional() || o.s3() && hasTimestamp
 }

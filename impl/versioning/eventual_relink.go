@@ -49,9 +49,9 @@ func (o *eventualRequest) repairLink(ctx context.Context) *web.Response {
 	return web.NewResponse(http.StatusServiceUnavailable)
 }
 
-// checkLink runs after the link write of an S3 PUT or DELETE and repairs the link if needed.
-// That write may have lost to a request that had not seen the new version, or the version may
-// have been deleted before it became current.
+// checkLink runs after an S3 PUT or DELETE has stored the version or marker id and has written or removed the link. It
+// repairs the link in two cases: the link write has lost to a later timestamp (lost), perhaps of a request that had not
+// seen the new version; or the version was deleted before it became current. For the Swift API it does nothing.
 func (o *eventualRequest) checkLink(ctx context.Context, id swift.Timestamp, lost bool) *web.Response {
 	if !o.s3() {
 		return nil
@@ -68,8 +68,9 @@ func (o *eventualRequest) checkLink(ctx context.Context, id swift.Timestamp, los
 	return o.repairLink(ctx)
 }
 
-// linkIfNewest runs after the link of a Swift PUT has lost. The winner may be the deletion of an
-// older version, which has not seen this one.
+// linkIfNewest runs after the link of a Swift PUT has lost to a write with a later timestamp. That write may be the
+// deletion of an older version, which has not seen the new version id. So linkIfNewest links id after all if it is the
+// newest version, unless the key has a plain object or a link that a client's PUT has written.
 func (o *eventualRequest) linkIfNewest(ctx context.Context, id swift.Timestamp) *web.Response {
 	cur, errResp := o.loadCurrent(ctx)
 	if errResp != nil || cur.Plain {
@@ -98,8 +99,9 @@ func (o *eventualRequest) repairIfDeleted(ctx context.Context, id swift.Timestam
 	return web.NewResponse(http.StatusServiceUnavailable)
 }
 
-// linkOutranked runs after the Swift API has removed a link. If a POST had changed that link, the tombstone
-// also outranks the link of a PUT that began before the POST and has finished meanwhile.
+// linkOutranked runs after the Swift API has removed a link, whose last state was removed. The tombstone is dated after
+// the last POST to that link. It therefore also wins against the link of a PUT that began before the POST and has
+// finished meanwhile. linkOutranked looks for the version of such a PUT, and makes it current.
 func (o *eventualRequest) linkOutranked(ctx context.Context, removed versioned.Current) *web.Response {
 	since := removed.Written
 	if since.IsMovedLink() { // a moved link may have taken over the time of a POST
@@ -114,7 +116,8 @@ func (o *eventualRequest) linkOutranked(ctx context.Context, removed versioned.C
 	return o.linkIfNewest(ctx, want.id)
 }
 
-// matches reports whether readers get want, which may be a delete marker or nil.
+// matches reports whether a key in the state c already has want as its current version. If want is a delete marker or
+// nil, that means that the key has no object.
 func matches(c versioned.Current, want *storedVersion) bool {
 	if want == nil || isMarker(want.header) {
 		return c.Absent()
@@ -122,18 +125,19 @@ func matches(c versioned.Current, want *storedVersion) bool {
 	return c.LinksTo(want.id)
 }
 
-// mayPrecede reports whether the version that c names, if it exists, ranks before the newest listed
-// one. It does if the listing does not have it yet, or if a client made it current after want was
-// written. A conditional PUT that began before want wins only against another conditional write,
-// which is then refused.
+// mayPrecede serves repairLink when the state c of a key disagrees with want, the newest listed version. It reports
+// whether the version or marker that c names should stay current, provided that it exists. This is so in two cases:
+//   - It is newer than want, or nothing is listed. The listing then does not have it yet.
+//   - A client made it current after want was written. If that client's PUT was conditional, this counts only if the
+//     write of want is conditional too, because that write is then refused.
 func mayPrecede(c versioned.Current, want *storedVersion) bool {
 	return want == nil || want.id.Before(c.ID) ||
 		c.Linked && !c.Written.IsMovedLink() && !want.id.After(c.Written) &&
 			(!c.Conditional || want.header.Get(tentativeHeader) != "")
 }
 
-// relink replaces cur in one write so that it matches want. Losing to a newer write is not a
-// failure.
+// relink makes want current with one write: it moves the link to want, or removes the link if want is a delete marker
+// or nil. cur is the state that the write replaces. Losing to a newer write is not a failure.
 func (o *eventualRequest) relink(ctx context.Context, cur versioned.Current, want *storedVersion) *web.Response {
 	switch {
 	case matches(cur, want):
@@ -149,7 +153,8 @@ func (o *eventualRequest) relink(ctx context.Context, cur versioned.Current, wan
 	return nil
 }
 
-// moveLink writes a link to a version with a pre-authorized request.
+// moveLink writes a link to the version to, with a pre-authorized request. The link is dated one tick after cur, the
+// state that it replaces, so that any newer PUT or DELETE wins over it. If cur has no timestamp, the clock is used.
 func (o *eventualRequest) moveLink(ctx context.Context, cur versioned.Current, to *storedVersion) *web.Response {
 	req := o.mover.Request(o.req, http.MethodPut, o.version, o.path)
 	swift.UseReserve(req.Header, swift.WholeReserve) // a full device must be able to delete the current version
@@ -179,9 +184,10 @@ func (o *eventualRequest) deleteChangesCurrent(
 	if next, errResp = o.newest(ctx, cur, id); errResp != nil || cur.Linked {
 		return next, errResp == nil, errResp
 	}
-	// The marker whose DELETE has removed the link is current, even if a failed PUT has left a newer version.
-	// If the tombstone has replaced a moved link, it does not identify that marker, so the deletion of any version
-	// repairs the link. Lifecycle rules follow the listing, in which the marker is noncurrent.
+	// The key has no link, so the deletion changes the current version if id is the current delete marker. That is the
+	// newest marker, or the one whose DELETE has removed the link, even if a failed PUT has left a newer version. If
+	// the tombstone has replaced a moved link, it does not identify that marker, so the deletion of any version repairs
+	// the link. Lifecycle rules (NoncurrentHeader) follow the listing, in which such a marker is noncurrent.
 	unlinked := next != nil && !cur.Modified.IsZero() && next.id.After(cur.Modified)
 	removedLink := (cur.ID == id || unlinked) && o.req.Header.Get(NoncurrentHeader) == ""
 	if next == nil || next.id.After(id) && !removedLink {
@@ -202,7 +208,8 @@ func (o *eventualRequest) deleteChangesCurrent(
 	return next, !o.parseCurrent(head).Modified.IsZero(), nil
 }
 
-// deleteAndRelink deletes a version or delete marker as S3 does: the next one becomes current.
+// deleteAndRelink deletes a version or delete marker as S3 does: if it was current, the newest remaining one becomes
+// current.
 func (o *eventualRequest) deleteAndRelink(ctx context.Context, id swift.Timestamp) *web.Response {
 	del := o.versionRequest(id)
 	if denial := o.mover.AuthorizeWrite(ctx, del); denial != nil {
@@ -253,8 +260,9 @@ func (o *eventualRequest) moveLinkAway(ctx context.Context, id swift.Timestamp) 
 	return true, o.relink(ctx, cur, next)
 }
 
-// prepareDelete returns the error response that a DELETE would get. If there is none, no
-// object lock can reject the DELETE later.
+// prepareDelete makes the first step of the DELETE del: the proxy authorizes it, checks Object Lock and sets the
+// deletion mark, but deletes nothing. It returns the error response that the DELETE would get. If it returns nil, no
+// lock can refuse the DELETE later, so the caller can safely change the link first.
 func (o *eventualRequest) prepareDelete(ctx context.Context, del *web.Request) *web.Response {
 	req := *del
 	req.Header = del.Header.Clone()
@@ -270,8 +278,9 @@ func (o *eventualRequest) prepareDelete(ctx context.Context, del *web.Request) *
 // maxHandoffTime is how long a new version may be only on handoff nodes that reads do not reach.
 const maxHandoffTime = 24 * time.Hour
 
-// isGone reports whether the version or delete marker that cur names does not exist. A recent one with a link
-// has existed, and so needs a tombstone.
+// isGone reports whether the version or delete marker that cur names does not exist. For a linked version that is
+// younger than maxHandoffTime, a 404 is no proof, because the version may be only on handoff nodes. It counts as gone
+// only if it has a tombstone.
 func (o *eventualRequest) isGone(ctx context.Context, cur versioned.Current) (bool, *web.Response) {
 	resp := o.head(ctx, cur.ID)
 	if resp.Discard(); !resp.OK() && resp.Status != http.StatusNotFound {
@@ -319,7 +328,8 @@ func (o *eventualRequest) deleteObservedLink(ctx context.Context, req *web.Reque
 	return nil
 }
 
-// forRepair returns a request that finishes the write of another client, and so needs no permit.
+// forRepair returns a copy of the request whose writes are pre-authorized and need no permit. A read uses it to repair
+// a link, which finishes another client's write and must not depend on the reader's right to write.
 func (o *eventualRequest) forRepair() *eventualRequest {
 	repair := *o
 	repair.objectRequest = new(*o.objectRequest)

@@ -11,7 +11,9 @@ import (
 	"apus/impl/web"
 )
 
-// rewrite serves web.MethodRewrite. It returns 503 if the version is no longer the one that the caller has read.
+// rewrite serves web.MethodRewrite, which stores a version again with other sysmeta (see rewrite.go). id is zero for a
+// plain object, whose archived copy is then rewritten too if there is one. rewrite returns 503 if the version is no
+// longer the one that the caller has read.
 func (o *eventualRequest) rewrite(ctx context.Context, id swift.Timestamp) *web.Response {
 	expected, err := swift.ParseTimestamp(o.req.Header.Get(RewriteHeader))
 	if err != nil {
@@ -40,7 +42,8 @@ func (o *eventualRequest) rewrite(ctx context.Context, id swift.Timestamp) *web.
 	return resp
 }
 
-// storeAgain rewrites what is stored at a path, if it is the expected object.
+// storeAgain reads the object at path and writes it back with the request's sysmeta. It returns 503 instead if expected
+// returns false for the response to that read.
 func (o *eventualRequest) storeAgain(ctx context.Context, path swift.Path, expected func(*web.Response) bool) *web.Response {
 	get := o.mover.Request(o.req, http.MethodGet, o.version, path)
 	get.RawQuery = "symlink=get"

@@ -10,7 +10,8 @@ import (
 	"apus/impl/web"
 )
 
-// rival is a write that has overtaken the PUT of a plain object although it did not mean to replace it.
+// rival is a kind of concurrent write that can make the PUT of a plain object get lost. Its timestamp is later than the
+// PUT's, although it was not meant to replace that object.
 type rival int
 
 const (
@@ -21,7 +22,8 @@ const (
 	laterVersion        // versioning has been enabled, and its write may not have archived the object
 )
 
-// overtaking returns the rival that the state shows for the PUT of a plain object with a timestamp.
+// overtaking returns the rival, if any, of the PUT of a plain object with the timestamp at. c is the state of the key,
+// read after that PUT.
 func overtaking(c versioned.Current, at swift.Timestamp) rival {
 	backdated := c.Modified.DeletedAt() != c.Modified
 	switch {
@@ -37,7 +39,8 @@ func overtaking(c versioned.Current, at swift.Timestamp) rival {
 	return noRival
 }
 
-// refusal returns the response that makes the client repeat its PUT, or nil. A repeatable PUT would come again with the same timestamp.
+// refusal returns the 503 that makes the client repeat a PUT which has met this rival, or nil if the PUT counts as
+// successful. repeatable means that the caller has chosen the timestamp, so that a retry would have the same one.
 func (r rival) refusal(repeatable bool) *web.Response {
 	switch {
 	case r == noRival, repeatable && r != movedLink:
@@ -48,7 +51,8 @@ func (r rival) refusal(repeatable bool) *web.Response {
 	return superseded()
 }
 
-// putSuspended stores a plain object, which replaces the null version wherever that is stored.
+// putSuspended serves an S3 PUT while versioning is suspended. It stores a plain object, which is the new null version.
+// Then it checks that no concurrent write has overtaken the PUT, and deletes the archived null versions.
 func (o *eventualRequest) putSuspended(ctx context.Context) *web.Response {
 	replaced, errResp := o.loadCurrent(ctx)
 	if errResp != nil { // an object that cannot be read, such as without its root secret, can still be overwritten
@@ -75,8 +79,9 @@ func (o *eventualRequest) putSuspended(ctx context.Context) *web.Response {
 	return o.dropNullsBefore(ctx, at.VersionID(), replaced, resp)
 }
 
-// dropNullsBefore removes the null versions that the write with the given response has replaced.
-// If it cannot, the client gets an error, and its retry removes them. replaced is the state before the write.
+// dropNullsBefore runs after a write has stored a new null version or null delete marker with the given id. It deletes
+// the older null versions in the versions container, and returns resp, the response to that write. If it fails, the
+// client gets an error instead, and the client's retry deletes them. replaced is the state of the key before the write.
 func (o *eventualRequest) dropNullsBefore(
 	ctx context.Context, id swift.Timestamp, replaced versioned.Current, resp *web.Response,
 ) *web.Response {
@@ -94,9 +99,10 @@ func (o *eventualRequest) dropNullsBefore(
 	return resp
 }
 
-// deleteUnlessRestored deletes replaced null versions. It fails if the Swift API has made one of them current,
-// and so has superseded the write. A restore reads the version after it has written the link, and this function
-// reads the link after it has deleted the version, so they cannot both succeed.
+// deleteUnlessRestored deletes the null versions that a write has replaced. It returns 503 if a concurrent restore
+// through the Swift API (PUT ?version-id=) has made one of them current, and so has superseded the write. A restore
+// reads the version after it has written the link, and this function reads the link after it has deleted the version,
+// so they cannot both succeed.
 func (o *eventualRequest) deleteUnlessRestored(ctx context.Context, ids []swift.Timestamp, h http.Header) *web.Response {
 	if len(ids) == 0 {
 		return nil
@@ -117,8 +123,9 @@ func (o *eventualRequest) deleteUnlessRestored(ctx context.Context, ids []swift.
 	return checkNotRestored()
 }
 
-// addCopy adds the id of a replaced plain object to the listed null versions if a failed write has archived
-// it, because the row of that copy may still be queued.
+// addCopy serves a write that has replaced the plain object id. An earlier write may have archived that object and then
+// failed, and the row of the copy may still be in async_pending. So addCopy looks for the copy with a HEAD, and appends
+// id to the listed null versions if it exists.
 func (o *eventualRequest) addCopy(
 	ctx context.Context, listed []swift.Timestamp, id swift.Timestamp,
 ) ([]swift.Timestamp, *web.Response) {

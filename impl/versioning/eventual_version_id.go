@@ -36,7 +36,8 @@ func (o *eventualRequest) deleteForS3(ctx context.Context, at swift.Timestamp, i
 	return resp
 }
 
-// deleteVersion permanently removes a version, and the link if it targets that version.
+// deleteVersion serves a DELETE with a version-id for the Swift API. It permanently removes the version, and the link
+// if that targets the version. Unlike in S3, no older version becomes current.
 func (o *eventualRequest) deleteVersion(ctx context.Context, at swift.Timestamp, id string) *web.Response {
 	link, errResp := o.loadCurrent(ctx)
 	if errResp != nil {
@@ -80,7 +81,9 @@ func (o *eventualRequest) deleteVersion(ctx context.Context, at swift.Timestamp,
 	return resp
 }
 
-// restore makes an old version the current one. Like any PUT, it archives a plain object if versioning is enabled.
+// restore serves PUT ?version-id=, which makes an old version the current one. Like any PUT, it archives a plain object
+// if versioning is enabled. After it has written the link, it reads the version again, because a concurrent deletion or
+// a lifecycle rule may not have seen that link.
 func (o *eventualRequest) restore(ctx context.Context, at swift.Timestamp, enabled bool) *web.Response {
 	if errResp := requireEmptyBody(o.req); errResp != nil {
 		return errResp
@@ -136,8 +139,9 @@ func (o *eventualRequest) restore(ctx context.Context, at swift.Timestamp, enabl
 	return versionNotFound()
 }
 
-// undoRestore makes the previous version current again, because the restored one has been deleted concurrently,
-// by a request that may not have seen the link.
+// undoRestore runs if a concurrent request has deleted the version that a restore has just linked. That request may not
+// have seen the new link, which would then dangle. undoRestore returns the key to previous, its state before the
+// restore, unless a newer write has replaced the link.
 func (o *eventualRequest) undoRestore(ctx context.Context, restored swift.Timestamp, previous versioned.Current) *web.Response {
 	cur, errResp := o.loadCurrent(ctx)
 	if errResp != nil || !cur.LinksTo(restored) && (!cur.Absent() || cur.Modified.DeletedAt() == cur.Modified) { // a newer write has won
@@ -168,8 +172,11 @@ func (o *eventualRequest) undoRestore(ctx context.Context, restored swift.Timest
 	return nil
 }
 
-// mayHaveLost reports whether v, which may be nil, belongs to a PUT or DELETE whose effect the restore's link has superseded.
-// A version can also be noncurrent because its tombstone was reclaimed or its condition failed, so such a one counts only if it is recent.
+// mayHaveLost serves undoRestore. It reports whether v, the key's newest version or nil, may belong to a concurrent PUT
+// or DELETE that lost to the restore's link, and should therefore be current instead of previous.
+//
+// A version that is newer than previous can also be noncurrent for another reason: the key's tombstone has been
+// reclaimed, or the version's condition has failed. If either is possible, v counts only if it is recent.
 func (o *eventualRequest) mayHaveLost(v *storedVersion, previous versioned.Current) bool {
 	if v == nil || !v.id.After(previous.Written) {
 		return false

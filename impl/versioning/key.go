@@ -17,7 +17,8 @@ import (
 
 // This file reads the state of a key, for both protocols.
 
-// loadCurrent reads the object's state from a majority of its replicas.
+// loadCurrent reads from a majority of the replicas what the bucket holds under the key: a link to a version, a plain
+// object (one that was written while versioning was off), or neither.
 func (o *objectRequest) loadCurrent(ctx context.Context) (versioned.Current, *web.Response) {
 	head := o.mover.Request(o.req, http.MethodHead, o.version, o.path)
 	head.Header.Del(swift.BackendAllowReservedNames) // the name comes from the client
@@ -74,6 +75,7 @@ func (o *objectRequest) deleted(ctx context.Context, id swift.Timestamp) bool {
 	return resp.Status == http.StatusNotFound
 }
 
+// isTombstone reports whether a read has found that the object was deleted, as opposed to finding no trace of it.
 func isTombstone(resp *web.Response) bool {
 	return resp.Status == http.StatusNotFound && resp.Header.Get(swift.BackendTimestamp) != ""
 }
@@ -94,13 +96,16 @@ func (o *objectRequest) versionRows(limit int) *listing.Rows {
 	return o.lister.Rows(req, limit)
 }
 
+// versionListing returns the GET of the versions container that lists the versions of this key, newest first.
 func (o *objectRequest) versionListing() *web.Request {
 	req := o.mover.Request(o.req, http.MethodGet, "v1", swift.Path{Account: o.path.Account, Container: o.hidden})
 	req.SetQuery(url.Values{"prefix": {versioned.Prefix(o.path.Object)}})
 	return req
 }
 
-// newest returns the newest version or delete marker other than skip; nil if there is none.
+// newest returns the key's newest version or delete marker other than skip, or nil if there is none. It confirms each
+// row of the listing with a HEAD. cur is the state of the key, which tells whether a conditional write is still
+// undecided.
 func (o *objectRequest) newest(ctx context.Context, cur versioned.Current, skip swift.Timestamp) (*storedVersion, *web.Response) {
 	list := o.versionRows(listing.FirstPage)
 	for ; list.Peek(ctx) != nil; list.Pop() {
@@ -115,7 +120,8 @@ func (o *objectRequest) newest(ctx context.Context, cur versioned.Current, skip 
 		case !head.OK():
 			return nil, web.NewResponse(http.StatusServiceUnavailable)
 		case head.Header.Get(tentativeHeader) != "" && id.After(cur.Modified) && id.After(skip) && !cur.Modified.IsZero():
-			// Its condition has not been evaluated. If it holds, the write links the version itself.
+			// A conditional write has stored this version, and its condition has not been evaluated yet. If the
+			// condition holds, that write links the version itself.
 		default:
 			return &storedVersion{id, head.Header, head.ContentLength}, nil
 		}

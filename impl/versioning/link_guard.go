@@ -12,17 +12,19 @@ import (
 	"apus/impl/web"
 )
 
-// linkGuard keeps a link from a client who may not see its version. A read with symlink=get returns the link, which has
-// a copy of the version's metadata, but an ACL that may be outdated. So the version's own ACL decides.
+// linkGuard hides the link to a version from a client who may not read that version. A read with symlink=get returns
+// the link itself, which has a copy of the version's metadata. The link's copy of the ACL may be outdated, so the guard
+// checks the ACL of the version.
 //
-// All requests of the filter pass through the guard. It does not use the container's settings, which may be
-// from before versioning was enabled.
+// All requests of the filter pass through the guard. It does not use the container's settings, which may be from before
+// versioning was enabled.
 type linkGuard struct {
 	next  web.Handler
 	mover *archive.Mover
 }
 
-// Serve passes a request on, and replaces the response with an error if it reveals such a link.
+// Serve passes a request on. It replaces the response with an error if that is the link to a version which the client
+// may not read.
 func (g linkGuard) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if effect.Writes(req.Method) || !req.NeedsPermit() {
 		return g.next.Serve(ctx, req)

@@ -28,7 +28,8 @@ import (
 // listingType overrides an object's content type in container listings.
 const listingType = "X-Object-Sysmeta-Container-Update-Override-Content-Type"
 
-// markNull makes the version that is written with header h the null version.
+// markNull marks a version as the null version. h is the header of its PUT, and id the ID under which it is stored. The
+// mark appears in the version's row, as in "text/plain;swift_null_version=1700000000.00000".
 func markNull(h http.Header, id swift.Timestamp) {
 	if isMarker(h) {
 		h.Set(linkmeta.ListingEtag, swift.EmptyMD5+versioned.NullParameter+id.Internal())
@@ -48,8 +49,9 @@ func isNull(h http.Header, id string) bool {
 	return nullObject || nullMarker
 }
 
-// setVersionIDs sets the id headers of a stored version and removes the filter's internal
-// markers from h.
+// setVersionIDs changes the response header h of the version that is stored under id. It sets the version ID for the
+// client, which in S3 is "null" for a null version, and the stored ID for other filters. It removes this filter's
+// internal headers.
 func (o *objectRequest) setVersionIDs(h http.Header, id string) {
 	null := isNull(h, id)
 	if strings.Contains(h.Get(listingType), versioned.NullParameter) {
@@ -76,8 +78,9 @@ func (o *objectRequest) listNulls(ctx context.Context) (ids []swift.Timestamp, e
 	return ids, list.ErrResp
 }
 
-// chooseNull returns the id of the key's null version, given those in the versions container,
-// or zero if there is none.
+// chooseNull returns the ID of the null version that clients see, or zero if the key has none. stored are the IDs from
+// listNulls, of which failed writes can leave several. The comment at the top of this file gives the order of
+// preference.
 func (o *objectRequest) chooseNull(
 	ctx context.Context, cur versioned.Current, stored []swift.Timestamp,
 ) (swift.Timestamp, *web.Response) {
@@ -108,8 +111,9 @@ func (o *objectRequest) chooseNull(
 	return chosen, nil
 }
 
-// markerReplacesNull reports whether the null marker id, with header h, hides older null versions. A DELETE
-// removes those before it succeeds, so if any exist, the marker's DELETE has failed or is in progress.
+// markerReplacesNull serves a key that has both a null delete marker and older null versions. A DELETE removes those
+// before it succeeds, so the marker's DELETE has failed or is in progress. markerReplacesNull reports whether the
+// marker, which is stored under id with header h, has taken effect all the same, and so hides the older null versions.
 func (o *objectRequest) markerReplacesNull(ctx context.Context, id swift.Timestamp, h http.Header) (bool, *web.Response) {
 	cur, errResp := o.loadCurrent(ctx) // the state that a listing has does not include the tombstone
 	switch {
@@ -124,9 +128,9 @@ func (o *objectRequest) markerReplacesNull(ctx context.Context, id swift.Timesta
 	return current != nil && current.id == id, errResp
 }
 
-// readArchivedNull serves GET and HEAD of the null version for S3, wherever it is stored. A write
-// moves it between the two containers, so a search that began with a stale state of the object can
-// miss it in both.
+// readArchivedNull serves GET and HEAD of the null version for S3, whether that is a plain object in the bucket or has
+// been archived in the versions container. A concurrent write can move it, so that a search misses it in both places.
+// After a 404, the search is therefore repeated unless the key is still in the state that the search saw.
 func (o *objectRequest) readArchivedNull(ctx context.Context) *web.Response {
 	for range maxRepairs {
 		resp, seen := o.searchNull(ctx)
@@ -145,8 +149,9 @@ func (o *objectRequest) readArchivedNull(ctx context.Context) *web.Response {
 	return web.NewResponse(http.StatusServiceUnavailable)
 }
 
-// searchNull reads the null version. It also returns the write time of the current object or
-// tombstone that it found.
+// searchNull looks for the null version once, first in the bucket and then in the versions container, and returns the
+// response for the client. It also returns the write time of the key's link, plain object or tombstone, by which the
+// caller detects a concurrent write.
 func (o *objectRequest) searchNull(ctx context.Context) (*web.Response, swift.Timestamp) {
 	probe := o.req.Sub(http.MethodHead, o.req.Path, Source) // with the client's permissions, but without its conditions
 	probe.RawQuery = "symlink=get"
@@ -182,8 +187,9 @@ func (o *objectRequest) searchNull(ctx context.Context) (*web.Response, swift.Ti
 	return o.readVersion(ctx, id, id.Internal()), seen
 }
 
-// hasHadLock reports whether a replaced null version has a retention or a legal hold, even one that has ended. A proxy
-// whose settings predate Object Lock has replaced it, and it remains as a version with its timestamp ID.
+// hasHadLock reports whether a version has a retention or a legal hold, even one that has ended. Callers ask this about
+// a null version that a newer one has replaced, which a proxy can do if its cached settings predate Object Lock. Such a
+// version is not deleted: it remains as an ordinary version, with its timestamp as its ID.
 func (o *objectRequest) hasHadLock(ctx context.Context, id swift.Timestamp) (bool, *web.Response) {
 	head := o.head(ctx, id)
 	if head.Discard(); !head.OK() && head.Status != http.StatusNotFound {

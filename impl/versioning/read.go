@@ -12,8 +12,8 @@ import (
 	"apus/impl/web"
 )
 
-// serveUnversioned passes on a request for a container that is not known to be versioned. The container's
-// replica may be stale, so a response that comes from a version or from its link still gets its id.
+// serveUnversioned passes on a request for a container whose settings show no versioning. Those settings may come from
+// a stale replica. So if the response turns out to come from a version or from its link, it still gets the version ID.
 func (f *Filter) serveUnversioned(ctx context.Context, req *web.Request, version string, path swift.Path) *web.Response {
 	resp := f.next.Serve(ctx, req)
 	location, target := resp.Header.Get("Content-Location"), resp.Header.Get(linkmeta.TargetHeader)
@@ -66,8 +66,8 @@ func (o *objectRequest) versionAt(path string) (string, bool) {
 	return versionOfTarget(o.hidden, target)
 }
 
-// versionOfTarget returns the id of the version that an encoded "container/object" names.
-// It returns false unless the container is hidden, a versions container.
+// versionOfTarget returns the version ID in a symlink's target, which is a percent-encoded "container/object". It
+// returns false unless the target is a version in hidden, the versions container.
 func versionOfTarget(hidden, target string) (string, bool) {
 	container, name, _ := strings.Cut(swift.Unquote(target), "/")
 	if container == "" || container != hidden {
@@ -80,12 +80,13 @@ func versionOfTarget(hidden, target string) (string, bool) {
 	return id.Internal(), true
 }
 
-// maxRepairs limits the link writes of one request. It needs another only if a concurrent
-// request has made progress.
+// maxRepairs limits the attempts of the loops that read a key and then repair or copy it. Such a loop needs another
+// attempt only if a concurrent request has made progress.
 const maxRepairs = 16
 
-// readCurrent serves GET and HEAD for S3. The version may be deleted after the link is read,
-// or a replica of either may be stale. Neither means that the object does not exist.
+// readCurrent serves a GET or HEAD of the current object. A link can lead to a missing version, because the version was
+// deleted after the link was read, or because a replica of either is stale. The key may still have a current version
+// then. So instead of returning that 404, readCurrent calls repair and reads again, from a majority.
 func (o *objectRequest) readCurrent(ctx context.Context, repair func(context.Context) *web.Response) *web.Response {
 	for range maxRepairs {
 		req := *o.req

@@ -14,7 +14,8 @@ import (
 // with other sysmeta but the same id, data and ETag. The s3api filter asks for it with web.MethodRewrite. The
 // request's X-Object-Sysmeta headers are the change, and its version-id is a versioned.StoredIDHeader, or absent for a plain object.
 
-// RewriteHeader is the data timestamp that the version must still have.
+// RewriteHeader holds the timestamp of the data that the caller of a rewrite has read. If the version has another
+// timestamp by now, the rewrite gets 503.
 const RewriteHeader = "X-Backend-Rewrite-Of"
 
 // RewriteTimestamp returns the timestamp for a rewrite of data that other proxies may be rewriting too.

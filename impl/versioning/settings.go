@@ -27,6 +27,8 @@ func (f *Filter) Settings(ctx context.Context, req *web.Request, path swift.Path
 	if containerInfo.Sysmeta[objectlock.BucketKey] != "" { // it needs versioning, so the replica has missed that setting
 		return info.ConfirmedContainer(ctx, f.next, req, path.Account, path.Container)
 	}
+	// The unconfirmed settings are good enough if no version can be lost: either the PUT creates a new key in a
+	// container without a versions container, or the container is known never to have had versioning.
 	if containerInfo.VersionsContainer() == "" && (containerInfo.Degraded && f.createsPlainObject(ctx, req, path) || f.neverVersioned(ctx, req, path)) {
 		return containerInfo
 	}
@@ -37,8 +39,9 @@ func (f *Filter) Settings(ctx context.Context, req *web.Request, path swift.Path
 	return confirmed
 }
 
-// neverVersioned reports whether the versions container, which is created before versioning is enabled,
-// is known not to exist: by at least half of its own primaries or, failing that, a majority of the account's.
+// neverVersioned reports whether the container is known never to have had versioning. The versions container is created
+// before versioning is enabled, so its absence is the proof. At least half of its primaries must report it missing or,
+// if too few respond, a majority listing of the account must lack it.
 func (f *Filter) neverVersioned(ctx context.Context, req *web.Request, path swift.Path) bool {
 	hidden, ok := versioned.Container(path.Container)
 	if !ok {
@@ -74,7 +77,8 @@ func (f *Filter) accountLacks(ctx context.Context, req *web.Request, account, hi
 	return resp.OK() && ok && (len(containers) == 0 || containers[0].Text("name") != hidden)
 }
 
-// headByHalf reports whether a versions container was found, and whether exactly half of its primaries responded.
+// headByHalf sends a HEAD for a versions container of which no majority has responded. It reports whether the container
+// was found, and whether exactly half of the primaries responded. Half is enough, because it overlaps every majority.
 func (f *Filter) headByHalf(ctx context.Context, req *web.Request, hidden swift.Path) (found, half bool) {
 	resp := f.next.Serve(ctx, f.mover.Request(req, http.MethodHead, "v1", hidden))
 	resp.Discard()

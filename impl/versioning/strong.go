@@ -80,18 +80,21 @@ func (o *objectRequest) strong(ctx context.Context, bucket *info.ContainerInfo) 
 	return nil, nil
 }
 
+// inPolicy returns the request as a strongRequest with a new transaction. policy is the index of the storage policy
+// that holds the key's versions and its record.
 func (o *objectRequest) inPolicy(bucket *info.ContainerInfo, policy int) *strongRequest {
 	s := &strongRequest{objectRequest: o, bucket: bucket, policy: policy}
 	s.txn = o.records().Transaction(record.Subject{Path: o.path, Policy: policy}, s)
 	return s
 }
 
+// records returns the store of records and intents. Its sub-requests derive from this request, but need no permit.
 func (o *objectRequest) records() *record.Store {
 	newRequest := func(method string, p swift.Path) *web.Request { return o.mover.OwnRequest(o.req, method, "v1", p) }
 	return &record.Store{Proxy: o.next, Clock: o.mover.Clock, NewRequest: newRequest, Intents: o.intents}
 }
 
-// serve dispatches the request. id is its version-id, and at that as a timestamp.
+// serve dispatches the request. id is its version-id, and at is that ID as a timestamp.
 func (s *strongRequest) serve(ctx context.Context, id string, at swift.Timestamp) *web.Response {
 	op, errResp := s.operation(id, at)
 	method := s.req.Method
@@ -118,7 +121,8 @@ func (s *strongRequest) serve(ctx context.Context, id string, at swift.Timestamp
 	return s.read(ctx, id, at)
 }
 
-// operation returns what the request's header says about any kind of write.
+// operation translates the request's version ID, conditions and timestamp into a decision.Op. The caller adds what
+// depends on the kind of write, such as Kind and Header.
 func (s *strongRequest) operation(id string, at swift.Timestamp) (op decision.Op, errResp *web.Response) {
 	h := s.req.Header
 	op = decision.Op{
@@ -144,7 +148,8 @@ func (s *strongRequest) operation(id string, at swift.Timestamp) (op decision.Op
 	return op, errResp
 }
 
-// check has the rest of the pipeline authorize and validate a write. It returns the header that the write would have stored.
+// check sends a write through the rest of the pipeline as a dry run, which authorizes and validates it but stores
+// nothing. It returns the header that the write would have stored.
 func (s *strongRequest) check(ctx context.Context, write *web.Request) (http.Header, *web.Response) {
 	req := *write
 	req.Header, req.Body, req.Phases, req.Footers, req.Logged = write.Header.Clone(), http.NoBody, nil, nil, true
@@ -169,7 +174,9 @@ func (s *strongRequest) check(ctx context.Context, write *web.Request) (http.Hea
 // errSettingsChanged is returned for a write that was prepared for other settings of its bucket.
 var errSettingsChanged = errors.New("the bucket has been replaced, or its Object Lock or its replication of existing objects has changed")
 
-// decide returns the outcome of an operation on the state and the settings that follow the record.
+// decide returns the outcome of an operation, and writes nothing. The transaction must have read the record. decide
+// reads the state of the key after that, and for a Put, Delete or Restore also the bucket's latest settings. It returns
+// errSettingsChanged if those differ from the settings for which the write was prepared.
 func (s *strongRequest) decide(ctx context.Context, op decision.Op) (decision.Outcome, error) {
 	if want, ok := s.req.Header[PositionHeader]; ok && want[0] != s.txn.Position() {
 		return decision.Outcome{Verdict: decision.ConditionFailed}, nil
@@ -193,7 +200,9 @@ func (s *strongRequest) decide(ctx context.Context, op decision.Op) (decision.Ou
 	return out, state.err
 }
 
-// commit commits an operation, and returns its outcome or an error response. verify may be nil.
+// commit decides an operation, commits its effects in the key's record, and applies them. It returns the outcome, and
+// an error response if the operation was refused or has failed. verify, if not nil, is called after each decision and
+// before its commit, and aborts the write by returning an error.
 func (s *strongRequest) commit(ctx context.Context, op decision.Op, verify func(context.Context) error) (decision.Outcome, *web.Response) {
 	if op.Kind != decision.Repair { // nothing refuses the steps that follow the commit
 		if denial := s.req.CheckPermit(); denial != nil {
@@ -201,6 +210,7 @@ func (s *strongRequest) commit(ctx context.Context, op decision.Op, verify func(
 		}
 	}
 	ctx = context.WithoutCancel(ctx)
+	// If the timer of awaitTurn can be stopped, this request still holds the key's lock, and keeps it for the commit.
 	if holdsLock := s.turn != nil && s.turn.Stop(); !holdsLock {
 		defer s.keys.Acquire(ctx, s.path.String())()
 	}
@@ -325,7 +335,8 @@ func (s *strongRequest) delete(ctx context.Context, op decision.Op) *web.Respons
 	return resp
 }
 
-// remove deletes a version. That takes the right to write to the versions container, unless it is a plain object.
+// remove serves a DELETE with a version-id. The client needs the right to write to the versions container, except to
+// delete a null version that is a plain object, which is stored in the bucket itself.
 func (s *strongRequest) remove(ctx context.Context, op decision.Op, id string) *web.Response {
 	denial := s.mover.AuthorizeWrite(ctx, s.versionRequest(op.Version))
 	if op.OnlyPlain = denial != nil; op.OnlyPlain && !op.Null {
@@ -416,7 +427,7 @@ func (s *strongRequest) post(ctx context.Context, op decision.Op) (resp *web.Res
 	return s.respond(http.StatusAccepted)
 }
 
-// rewrite serves web.MethodRewrite.
+// rewrite serves web.MethodRewrite, which stores a version again with other sysmeta (see rewrite.go).
 func (s *strongRequest) rewrite(ctx context.Context, op decision.Op) *web.Response {
 	op.Kind, op.Header = decision.Rewrite, http.Header{}
 	op.If.Written, _ = swift.ParseTimestamp(s.req.Header.Get(RewriteHeader))
@@ -431,8 +442,10 @@ func (s *strongRequest) rewrite(ctx context.Context, op decision.Op) *web.Respon
 	return s.respond(http.StatusCreated)
 }
 
-// read serves GET, HEAD and OPTIONS. A write is visible once its link is, but it may have other versions to delete after that. So a read of a
-// version first finishes it, and so does a majority read, whose caller must know of every write that can still take effect.
+// read serves GET, HEAD and OPTIONS. An ordinary read of the current object just follows the link. Two kinds of read
+// first finish the key's last write, and return PositionHeader:
+//   - a read by version ID, because a write that is already visible through its link may still have versions to delete;
+//   - a majority read, because its caller must know of every write that can still take effect.
 func (s *strongRequest) read(ctx context.Context, id string, at swift.Timestamp) (resp *web.Response) {
 	if id == "" && !info.RequiresMajority(s.req) {
 		return s.addVersionHeaders(s.readCurrent(ctx, s.repair))
@@ -459,7 +472,8 @@ func (s *strongRequest) repair(ctx context.Context) *web.Response {
 	return errResp
 }
 
-// postVersion serves the POST with which a filter changes the metadata of a version.
+// postVersion serves a POST that another filter sends to a version's own path in the versions container, to change its
+// metadata. In a strong policy the change is committed in the key's record. Otherwise the request is passed on.
 func (f *Filter) postVersion(ctx context.Context, client *web.Request, version string, key swift.Path, id swift.Timestamp) *web.Response {
 	if !f.policies.HasStrong() || client.Header[swift.BackendAllowReservedNames] == nil {
 		return f.next.Serve(ctx, client)

@@ -58,12 +58,15 @@ func (c *Collector) Once(ctx context.Context) error {
 	return nil
 }
 
-// ownRequest returns the origin of the sub-requests that a daemon makes for one key or bucket.
+// ownRequest returns a stand-in for a client's request, for a daemon that works on one key or bucket. The request is
+// never sent; the daemon's sub-requests derive from it.
 func (f *Filter) ownRequest(p swift.Path) *objectRequest {
 	hidden, _ := versioned.Container(p.Container)
 	return &objectRequest{Filter: f, req: web.NewRequest(http.MethodPost, "/v1"+p.String()), version: "v1", path: p, hidden: hidden}
 }
 
+// pass calls collect for every intent that is older than the interval, and removes it from its queue if that succeeds.
+// If there are several object-expirer processes, a hash of the queue's name assigns each queue to one of them.
 func (c *Collector) pass(ctx context.Context) {
 	store := c.filter.ownRequest(swift.Path{Account: swift.RecordsAccount}).records()
 	queues, err := store.Queues(ctx)
@@ -85,7 +88,9 @@ func (c *Collector) pass(ctx context.Context) {
 	c.warn(ctx, "cannot read or change a queue of writes to versioned keys", g.Wait())
 }
 
-// collect finishes the write of an intent, or deletes its staged version. It deletes the record too if that write was the last.
+// collect cleans up after the transaction that an intent has announced. It finishes the last write in the record, and
+// deletes the transaction's staged version if that was never committed. If no other transaction has written the record
+// since, collect deletes the record too.
 func (c *Collector) collect(ctx context.Context, i record.Intent) error {
 	o := c.filter.ownRequest(i.Path)
 	s := o.inPolicy(nil, i.Policy)
@@ -107,7 +112,8 @@ func (c *Collector) collect(ctx context.Context, i record.Intent) error {
 	return nil
 }
 
-// abandon deletes a staged version unless it has been committed.
+// abandon deletes a staged version unless it has been committed, which its row would show. The deletion is itself
+// committed in the record, so that it cannot race with the commit of a slow upload.
 func (s *strongRequest) abandon(ctx context.Context, id swift.Timestamp) error {
 	s.txn.Reserve = reserveFor(decision.Abandon)
 	_, err := record.Commit(ctx, s.txn, func() (any, []decision.Effect, error) {

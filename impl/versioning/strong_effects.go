@@ -20,7 +20,7 @@ import (
 
 var _ record.Applier = (*strongRequest)(nil)
 
-// Applied implements record.Applier.
+// Applied implements record.Applier. If the effect has been applied, it keeps the object that it has read for stateOf.
 func (s *strongRequest) Applied(ctx context.Context, e decision.Effect) (bool, error) {
 	o, err := s.load(ctx, e.Target)
 	applied := !o.Written.Before(e.At)
@@ -69,7 +69,8 @@ func (s *strongRequest) Apply(ctx context.Context, e decision.Effect) error {
 	return s.write(ctx, req, e.At)
 }
 
-// verify applies the effect Verify. The request that has committed it has just read the object.
+// verify applies the effect Verify. It returns record.ErrVoid if Object Lock has come to protect the target since the
+// write was decided. The request that has committed the write skips the check, because it has just read the object.
 func (s *strongRequest) verify(ctx context.Context, e decision.Effect) error {
 	if s.txn.Committed() {
 		return nil
@@ -83,7 +84,8 @@ func (s *strongRequest) verify(ctx context.Context, e decision.Effect) error {
 
 var errLost = fmt.Errorf("%w: its object has been lost", record.ErrVoid)
 
-// unlessLost returns the error of a List, or errLost if the nodes have no write that it could list.
+// unlessLost interprets err, the result of the List effect e. If the effect has failed because the nodes do not have
+// the write whose row it should send, a retry cannot help, and unlessLost returns errLost. Otherwise it returns err.
 func (s *strongRequest) unlessLost(ctx context.Context, e decision.Effect, err error) error {
 	if err != nil {
 		if o, failed := s.load(ctx, e.Target); failed == nil && o.Modified.Before(e.At) {
@@ -93,16 +95,18 @@ func (s *strongRequest) unlessLost(ctx context.Context, e decision.Effect, err e
 	return err
 }
 
-// write sends the request of a committed effect.
+// write sends the request of a committed effect. Unlike a bare send, it may use the disks' reserve.
 func (s *strongRequest) write(ctx context.Context, req *web.Request, at swift.Timestamp) error {
-	// The commit has called the hook of the write that the effect belongs to. That of the present request may read
-	// the key, and would then wait for this very effect.
+	// The BeforeWrite hook of the write that the effect belongs to was called at its commit. The hook of the present
+	// request must not run, because it may read the key, and would then wait for this very effect.
 	req.BeforeWrite = nil
 	swift.UseReserve(req.Header, swift.CommittedReserve)
 	return s.send(ctx, req, at)
 }
 
-// send sends the request of an effect.
+// send sends the request of an effect with the timestamp at, and translates the response into the result of
+// record.Applier.Apply. Losing to a later write counts as success, and so does a DELETE or POST that finds no object.
+// If a POST has reached a client's symlink, send keeps the redirect in s.redirect.
 func (s *strongRequest) send(ctx context.Context, req *web.Request, at swift.Timestamp) error {
 	req.Header.Set("X-Timestamp", at.Internal())
 	for _, flag := range [...]string{swift.BackendPrechecked, swift.BackendRequireQuorum, swift.BackendContentTypeOverridden} {
@@ -127,8 +131,9 @@ func (s *strongRequest) send(ctx context.Context, req *web.Request, at swift.Tim
 	return nil
 }
 
-// applyCopy applies an effect that stores the data of another object. That can take minutes, and every request for the
-// key needs it, so those in one proxy share it.
+// applyCopy applies an effect that stores the data of another object. If holdCopy has started that copy before the
+// commit, applyCopy lets it proceed. A copy can take minutes, and every request that finds the write unfinished needs
+// it, so the requests in one proxy share a single copy.
 func (s *strongRequest) applyCopy(ctx context.Context, e decision.Effect) error {
 	held := s.releaseCopy(e)
 	stored := func() bool { return held != nil && held.wait() == nil }
@@ -146,6 +151,7 @@ func (s *strongRequest) applyCopy(ctx context.Context, e decision.Effect) error 
 
 // copy opens the source of an effect, and calls write with the PUT of its copy unless that is no longer needed.
 func (s *strongRequest) copy(ctx context.Context, e decision.Effect, write func(context.Context, *web.Request, swift.Timestamp) error) error {
+	// For Archive, from is zero, which stands for the plain object under the key itself.
 	from := map[decision.Action]swift.Timestamp{decision.Copy: e.Source, decision.Resave: e.Target}[e.Action]
 	get := s.storedRead(http.MethodGet, from)
 	resp := s.next.Serve(ctx, get)
@@ -175,7 +181,8 @@ func (s *strongRequest) copy(ctx context.Context, e decision.Effect, write func(
 	return write(ctx, put, e.At)
 }
 
-// symlinkRedirect returns the response to a POST that has been applied to a client's symlink, given the header of the symlink filter's.
+// symlinkRedirect returns the 307 for a POST that has been applied to a client's symlink. h is the header of the
+// symlink filter's response to that POST.
 func symlinkRedirect(h http.Header) *web.Response {
 	resp := web.HTML(http.StatusTemporaryRedirect, linkmeta.PostedToLink)
 	for _, name := range [...]string{"Location", linkmeta.EtagHeader} {

@@ -22,7 +22,8 @@ import (
 	"apus/impl/web"
 )
 
-// put stages the client's body as a version that no listing shows, and commits it.
+// put serves an upload. It stores the client's body as a staged version, which no listing shows, and then commits the
+// write that makes it current. It deletes the staged version if the write is known not to have committed.
 func (s *strongRequest) put(ctx context.Context, op decision.Op) (resp *web.Response) {
 	if op.Header, resp = s.check(ctx, s.req); resp != nil {
 		return resp
@@ -69,8 +70,10 @@ const (
 	maxTurn = 250 * time.Millisecond
 )
 
-// awaitTurn takes the lock of the key before a small upload is staged, and not only for its commit. Otherwise concurrent uploads would all
-// be staged, and all but one then be discarded or copied. end may be called several times.
+// awaitTurn makes the small uploads to a key in this proxy take turns. It takes the key's lock before the upload is
+// staged, and not only for its commit. Otherwise concurrent uploads would all be staged, and all but one then be
+// discarded or copied. The lock is released by end, which may be called several times, or after maxTurn if the commit
+// has not begun.
 func (s *strongRequest) awaitTurn(ctx context.Context) (end func()) {
 	if s.req.ContentLength < 0 || s.req.ContentLength > maxQueuedSize || perturb.UploadNotQueued.Taken() {
 		return func() {}
@@ -83,7 +86,8 @@ func (s *strongRequest) awaitTurn(ctx context.Context) (end func()) {
 	}
 }
 
-// admit chooses the ID under which an upload is staged. It refuses one that would not commit now, before its body is read.
+// admit runs before the body of an upload is read. It chooses the ID under which the upload is staged, and returns it
+// in staged.ID. It also decides the operation on trial, so that an upload which could not commit now is refused early.
 func (s *strongRequest) admit(ctx context.Context, op decision.Op) (staged decision.Object, errResp *web.Response) {
 	if err := s.txn.Begin(ctx); err != nil {
 		return staged, s.failure(ctx, err)
@@ -106,7 +110,8 @@ func (s *strongRequest) admit(ctx context.Context, op decision.Op) (staged decis
 	return staged, s.refusal(out)
 }
 
-// stagingID returns an ID after floor that this proxy has not used, or zero if its clock is too far behind.
+// stagingID returns the ID under which to stage an upload: one after floor that this proxy has not used, and that
+// decision.CanStage accepts. It returns zero if the proxy's clock is too far behind floor.
 func (f *Filter) stagingID(floor swift.Timestamp) swift.Timestamp {
 	for {
 		now := f.mover.Now()
@@ -125,7 +130,9 @@ func (f *Filter) stagingID(floor swift.Timestamp) swift.Timestamp {
 // uploadHeader tells apart two staged versions with the same ID and content, which object servers would otherwise both accept.
 const uploadHeader = "X-Object-Sysmeta-Versions-Upload"
 
-// stage stores the client's body under v.ID without a row, and completes v. It returns the ETag for the client.
+// stage stores the client's body as the version v.ID, without a row in the listing, and fills in the other fields of v
+// that the commit needs. Before the body ends, it queues an intent, by which the object-expirer finds the version if it
+// is never committed. It returns the ETag for the client.
 func (s *strongRequest) stage(ctx context.Context, v *decision.Object) (etag string, errResp *web.Response) {
 	put := s.versionUpload(v.ID)
 	for _, name := range [...]string{quorum.OrderedHeader, "If-None-Match", swift.BackendRequireQuorum} { // they refer to the key

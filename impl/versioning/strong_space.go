@@ -17,7 +17,8 @@ import (
 // A committed effect that does not fit on the disks would block its key. Small effects therefore use the disks' reserve, and
 // a copy gets its space before the commit: object servers allocate the size of a PUT before they ask for its body.
 
-// reserveFor returns the swift.BackendUseReserve of what an operation stores up to its commit.
+// reserveFor returns how much of the disks' reserved space an operation may use up to its commit, as a value of
+// swift.BackendUseReserve. Deletions may use it, so that they work on full disks.
 func reserveFor(kind decision.Kind) string {
 	switch kind {
 	case decision.Remove, decision.Repair, decision.Abandon:
@@ -54,7 +55,8 @@ func (c *heldCopy) wait() error {
 	return c.err
 }
 
-// holdCopies gets the space for the copies among effects. The caller must call dropCopies.
+// holdCopies allocates the disk space for the effects that copy data, by calling holdCopy for each. A write whose
+// copies do not fit is thus refused before its commit. The caller must call dropCopies.
 func (s *strongRequest) holdCopies(ctx context.Context, effects []decision.Effect) error {
 	assert.That(len(s.held) == 0, "the copies of an earlier attempt have been aborted")
 	for _, e := range effects {
@@ -70,7 +72,9 @@ func (s *strongRequest) holdCopies(ctx context.Context, effects []decision.Effec
 	return nil
 }
 
-// holdCopy starts a copy, and returns when the proxy app asks for its body or has responded.
+// holdCopy starts the PUT of a copy, but withholds its body until releaseCopy or dropCopies is called. It returns when
+// the proxy app asks for the body, by which time the object servers have allocated the space, or when the copy has
+// ended.
 func (s *strongRequest) holdCopy(ctx context.Context, e decision.Effect) error {
 	asked, ended := make(chan struct{}), make(chan struct{})
 	c := &heldCopy{effect: e, committed: make(chan bool, 1)}

@@ -35,14 +35,16 @@ type keyState struct {
 
 var _ decision.Key = (*keyState)(nil)
 
-// probe is the read which has shown that the last write is complete. Its object is part of the state, and is not read again.
+// probe keeps the object that Applied has read to find out that the key's last write is complete. stateOf reuses it,
+// which saves a HEAD. reads is the value of Transaction.Reads at that time.
 type probe struct {
 	reads  int
 	target swift.Timestamp
 	object decision.Object
 }
 
-// stateOf returns the state that follows the record, which the transaction must have read.
+// stateOf returns the state of the key as of the transaction's latest read of the record, which must have happened. The
+// state is cached until the record is read again.
 func (s *strongRequest) stateOf(ctx context.Context) *keyState {
 	if s.state == nil || s.state.reads != s.txn.Reads() {
 		s.state = &keyState{strongRequest: s, reads: s.txn.Reads(), objects: map[swift.Timestamp]decision.Object{}}
@@ -54,6 +56,7 @@ func (s *strongRequest) stateOf(ctx context.Context) *keyState {
 	return s.state
 }
 
+// fail records err, unless an earlier error has been recorded.
 func (k *keyState) fail(err error) { k.err = cmp.Or(k.err, err) }
 
 var errNoListing = errors.New("the versions cannot be listed")
@@ -66,8 +69,10 @@ func (k *keyState) failListing(errResp *web.Response) {
 	}
 }
 
+// Current implements decision.Key.
 func (k *keyState) Current() decision.Object { return k.Version(swift.Timestamp{}) }
 
+// Version implements decision.Key. The ID zero stands for the key itself.
 func (k *keyState) Version(id swift.Timestamp) decision.Object {
 	o, ok := k.objects[id]
 	if !ok {
@@ -79,6 +84,7 @@ func (k *keyState) Version(id swift.Timestamp) decision.Object {
 	return o
 }
 
+// Newest implements decision.Key.
 func (k *keyState) Newest(except swift.Timestamp) decision.Object {
 	list := k.lister.Rows(k.versionListing(), 2)
 	for ; k.err == nil && list.Peek(k.ctx) != nil; list.Pop() {
@@ -91,6 +97,7 @@ func (k *keyState) Newest(except swift.Timestamp) decision.Object {
 	return decision.Object{}
 }
 
+// Nulls implements decision.Key. It moves the null version that clients see to the front.
 func (k *keyState) Nulls() []swift.Timestamp {
 	if k.nulls != nil {
 		return k.nulls
@@ -117,7 +124,7 @@ func (k *keyState) isListed(id swift.Timestamp) bool {
 	return row != nil
 }
 
-// pathOf returns the path of an Effect.Target.
+// pathOf returns the path of an Effect.Target: that of the version with this ID, or for zero that of the key itself.
 func (s *strongRequest) pathOf(target swift.Timestamp) swift.Path {
 	if target.IsZero() {
 		return s.path
@@ -125,7 +132,8 @@ func (s *strongRequest) pathOf(target swift.Timestamp) swift.Path {
 	return s.versionPath(target)
 }
 
-// storedRead returns a read of an Effect.Target as it is stored, even if it has expired.
+// storedRead returns a request that reads the version target, or for zero the key itself, as it is stored: it follows
+// no symlink, and finds even an expired object.
 func (s *strongRequest) storedRead(method string, target swift.Timestamp) *web.Request {
 	req := s.mover.Request(s.req, method, "v1", s.pathOf(target))
 	req.RawQuery = "symlink=get"
@@ -135,12 +143,15 @@ func (s *strongRequest) storedRead(method string, target swift.Timestamp) *web.R
 	return req
 }
 
+// setUnlisted marks a request as one for a version without a row. It also names the storage policy, so that the request
+// works even if the versions container does not exist.
 func (s *strongRequest) setUnlisted(h http.Header) {
 	h.Set(swift.BackendUnlisted, "true")
 	swift.SetPolicyIndex(h, s.policy)
 }
 
-// load reads an Effect.Target. An object that cannot be decrypted can still be replaced or deleted.
+// load reads the version target, or for zero the key itself. If the HEAD gets 500, load repeats it without decryption,
+// because an object that cannot be decrypted can still be replaced or deleted.
 func (s *strongRequest) load(ctx context.Context, target swift.Timestamp) (decision.Object, error) {
 	req := s.storedRead(http.MethodHead, target)
 	req.Header.Set(atrest.AcceptHeader, "true")
@@ -153,20 +164,23 @@ func (s *strongRequest) load(ctx context.Context, target swift.Timestamp) (decis
 		return decision.Object{ID: target}, rows.Unexpected(req, resp)
 	}
 	o := s.describe(target, resp)
+	// A proxy that uses no record sets a deletion mark before it deletes an object. The mark is ignored once that proxy
+	// has given up, provided that it has left no tombstone.
 	if objectlock.MarkAbandoned(o.Metadata, s.mover.Clock.Now()) && s.isEverywhere(ctx, target) {
 		o.Metadata.Del(objectlock.MarkHeader)
 	}
 	return o, nil
 }
 
-// isEverywhere reports whether no node has a tombstone for an object. A deletion without a record may have left one on any.
+// isEverywhere reports whether an object exists and all its primaries have responded, so that none can hide a
+// tombstone. A deletion that used no record may have left a tombstone on any one of them.
 func (s *strongRequest) isEverywhere(ctx context.Context, target swift.Timestamp) bool {
 	resp := headMajority(ctx, s.next, s.storedRead(http.MethodHead, target))
 	resp.Discard()
 	return resp.OK() && resp.Header[info.Incomplete] == nil
 }
 
-// describe interprets the response to a storedRead.
+// describe converts the response to a storedRead into a decision.Object. An expired object counts as deleted.
 func (s *strongRequest) describe(target swift.Timestamp, resp *web.Response) decision.Object {
 	h, state := resp.Header, s.parseCurrent(resp)
 	o := decision.Object{Exists: resp.OK(), ID: cmp.Or(target, state.ID), Written: state.Written, Modified: state.Modified}

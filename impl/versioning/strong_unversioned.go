@@ -14,9 +14,11 @@ import (
 // sets versioned.PendingSysmeta, which takes until every proxy's lease on the old settings has expired. While that is
 // set, a write trusts no lease. So once any proxy has seen versioning enabled, no write can find the bucket unversioned.
 
-// whileUnversioned serves a write to a strongly consistent bucket that has never been versioned. It checks that again when
-// the write has been ordered and has only the end of its body to send, if any, so that it follows no versioned write. It also
-// checks after the write, which any versioned write is then sure to see.
+// whileUnversioned calls serve for a write to a strongly consistent bucket that has never been versioned. It returns
+// 503 if versioning is enabled meanwhile, for which it checks the settings twice more:
+//   - When the write has its timestamp and has only the end of its body to send, if any. This ensures that it is not
+//     ordered after a versioned write.
+//   - After the write. If the bucket is still unversioned then, every versioned write will see this one.
 func (f *Filter) whileUnversioned(ctx context.Context, client *web.Request, bucket swift.Path, serve func() *web.Response) *web.Response {
 	stillUnversioned := func() error {
 		now := info.Latest(ctx, f.next, client, bucket)

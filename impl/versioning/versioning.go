@@ -25,8 +25,8 @@ const (
 	Source = "OV"
 
 	currentHeader = "X-Object-Current-Version-Id"
-	// FirstAttemptHeader marks a PUT whose X-Timestamp no earlier attempt has had. What is stored under that
-	// version ID then belongs to another write.
+	// FirstAttemptHeader marks a PUT whose X-Timestamp has not been used by an earlier attempt of the same write.
+	// Anything that is already stored under that version ID therefore belongs to another write.
 	FirstAttemptHeader = "X-Backend-First-Attempt"
 	// ExpiringHeader is the time at which a lifecycle rule was about to delete a version. The rule sets it and
 	// then reads the link; restore writes the link and then reads it. So at least one of them sees the other.
@@ -118,6 +118,7 @@ func mayReadVersion(req *web.Request) bool {
 	return req.Method != http.MethodOptions && req.Header[swift.BackendUnlisted] == nil
 }
 
+// newRequest returns an objectRequest for a copy of the client's request. version is the API version, such as "v1".
 func (f *Filter) newRequest(client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *objectRequest {
 	req := *client
 	req.Header = client.Header.Clone()
@@ -134,7 +135,8 @@ func enabled(bucket *info.ContainerInfo) bool {
 	return config.Truth(bucket.Sysmeta["versions-enabled"])
 }
 
-// serveKey chooses the protocol for a request: none, the record of a strong policy, or the steps of an eventual one.
+// serveKey authorizes an object request and chooses its protocol: serveUnversioned if versioning plays no part,
+// strongRequest in a strongly consistent policy, and eventualRequest otherwise.
 func (f *Filter) serveKey(ctx context.Context, client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *web.Response {
 	id := client.Query().Get("version-id")
 	if id == "" && bucket.VersionsContainer() == "" && !IsRewrite(client) {
@@ -193,8 +195,8 @@ func (o *objectRequest) ensureTimestamp() (swift.Timestamp, *web.Response) {
 	return t, nil
 }
 
-// translateError returns nil if a sub-request succeeded, and otherwise the error response for
-// the client. Client errors other than 404, and 507, are passed through.
+// translateError returns nil if a sub-request succeeded, and otherwise the error response for the client: 404 becomes
+// 412, any other 4xx and 507 are passed through, and the rest becomes 503.
 func translateError(resp *web.Response) *web.Response {
 	switch {
 	case resp.OK():

@@ -19,7 +19,8 @@ import (
 // their links if those were written with swift.BackendVersionID.
 const tentativeHeader = "X-Object-Sysmeta-Versions-Conditional"
 
-// idJitter is the number of ticks over which ids are spread that cannot be taken from the clock.
+// idJitter serves writes whose version ID must be ahead of the clock. Such an ID is spread at random over this many
+// ticks (of 10 µs), so that two proxies rarely choose the same one.
 const idJitter = 256
 
 // versionUpload returns the PUT of the client's body as a version. The caller sets its Body.
@@ -39,7 +40,7 @@ func (o *objectRequest) versionUpload(id swift.Timestamp) *web.Request {
 	return put
 }
 
-// withoutExpiry returns a copy of h without expiry headers. Versions outlive their link.
+// withoutExpiry returns a copy of h without X-Delete-At and X-Delete-After. Only the link expires; its version remains.
 func withoutExpiry(h http.Header) http.Header {
 	h = h.Clone()
 	h.Del("X-Delete-At")
@@ -47,6 +48,8 @@ func withoutExpiry(h http.Header) http.Header {
 	return h
 }
 
+// removeConditions removes the write conditions from the header of a version's PUT. They refer to the key's current
+// object, not to the new version.
 func removeConditions(h http.Header) {
 	for _, name := range archive.Conditions() {
 		h.Del(name)
@@ -91,8 +94,8 @@ type target struct {
 	repeatable               bool // a retry has the same timestamp, and so would lose to a tombstone
 }
 
-// targetOf returns the link target for an existing version, and sets the S3 metadata and the ETag
-// for container listings in the link's header.
+// targetOf prepares a link to the existing version v. It returns the attributes of v that the link records. It also
+// changes link, the header of the link's PUT, by adding the S3 metadata of v and the ETag for container listings.
 func targetOf(v *storedVersion, link http.Header) target {
 	for name, values := range v.header {
 		if strings.HasPrefix(name, "X-Object-Sysmeta-S3api-") || strings.HasPrefix(name, "X-Object-Sysmeta-Swift3-") {
@@ -111,7 +114,8 @@ func targetOf(v *storedVersion, link http.Header) target {
 	}
 }
 
-// replicaMark returns the header of a delete marker that another cluster has sent, which keeps it from being sent back. It is nil for any other.
+// replicaMark serves a DELETE that bucket replication has sent from another cluster. It returns the header that marks
+// the delete marker as a replica, so that it is not replicated back. For any other request it returns nil.
 func (o *objectRequest) replicaMark() http.Header {
 	if !o.req.Meta.Replica {
 		return nil

@@ -43,7 +43,9 @@ const NullID = "null"
 // It is a parameter of the content type or the hash in the version's row.
 const NullParameter = ";swift_null_version="
 
-// CutNull removes NullParameter from a value and reports whether it names the version id.
+// CutNull removes NullParameter and its ID from value, the content type or hash of a row. null reports whether the
+// removed ID equals id. If it is another ID, the row belongs to a copy of a null version, which is not a null version
+// itself.
 func CutNull(value, id string) (rest string, null bool) {
 	rest, after, found := strings.CutLast(value, NullParameter)
 	if !found {

@@ -29,7 +29,8 @@ func BucketOf(container string) string {
 // Prefix returns the name prefix of a key's versions.
 func Prefix(key string) string { return swift.Reserved + key + swift.Reserved }
 
-// Name returns the name of a version. The newest sorts first.
+// Name returns the name of a version in the versions container. The ID is inverted, so that the newest version sorts
+// first: version 1700000000.00000 of the key "o" is named "\x00o\x008299999999.99999".
 func Name(key string, id swift.Timestamp) string {
 	return Prefix(key) + id.Inverted().Internal()
 }

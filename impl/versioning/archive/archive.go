@@ -46,7 +46,8 @@ type Mover struct {
 // steps back slightly. Two versions with the same timestamp would collide.
 func (m *Mover) Now() swift.Timestamp { return m.stamps.Next(m.Clock.Now()) }
 
-// Request returns a pre-authorized sub-request. A write must be inside the permit of req.
+// Request returns a pre-authorized sub-request for the path p. If it is a write, the proxy still refuses it unless the
+// permit of req, the list of what the client has been authorized to change, covers it.
 func (m *Mover) Request(req *web.Request, method, version string, p swift.Path) *web.Request {
 	if !effect.Writes(method) {
 		return m.OwnRequest(req, method, version, p)
@@ -60,6 +61,7 @@ func (m *Mover) OwnRequest(req *web.Request, method, version string, p swift.Pat
 	return m.address(req.PreAuthorized(method, "", m.Source), version, p)
 }
 
+// address sets the path of a sub-request, and allows reserved names in it if the Mover needs them.
 func (m *Mover) address(sub *web.Request, version string, p swift.Path) *web.Request {
 	sub.SetSwift(version, p)
 	if m.Reserved {

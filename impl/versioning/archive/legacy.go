@@ -23,10 +23,12 @@ func Of(c *info.ContainerInfo) (name string, history bool) {
 	return ContainerOf(setting), c.Sysmeta["versions-mode"] == "history"
 }
 
-// Prefix returns the name prefix of an object's versions in an archive.
+// Prefix returns the name prefix of an object's versions in an archive. It begins with the length of the name in
+// hexadecimal: the prefix for "photo.jpg" is "009photo.jpg/".
 func Prefix(object string) string { return fmt.Sprintf("%03x%s/", len(object), object) }
 
-// WithinLimit reports whether the client may use an archive, which may hold versions from other containers.
+// WithinLimit reports whether a client that is limited to certain containers may use an archive. It is true for a
+// client without such a limit. The check is needed because an archive may hold versions from other containers.
 func WithinLimit(req *web.Request, account, archive string) bool {
 	within := req.Meta.WithinLimit
 	return within == nil || within(account, archive)

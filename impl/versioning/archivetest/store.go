@@ -125,6 +125,8 @@ func (s *Store) Serve(ctx context.Context, req *web.Request) *web.Response {
 	return s.object(req, p)
 }
 
+// authorize sets the container's ACL in an object request, and returns the denial, if any. The caller holds s.mu, which
+// is released during the check.
 func (s *Store) authorize(ctx context.Context, req *web.Request, p swift.Path) *web.Response {
 	if req.Authorize == nil {
 		return nil
@@ -142,6 +144,7 @@ func (s *Store) authorize(ctx context.Context, req *web.Request, p swift.Path) *
 	return req.Denial(ctx)
 }
 
+// account serves an account request. Its listing has reserved names only if the request has a prefix.
 func (s *Store) account(req *web.Request) *web.Response {
 	if req.Method != http.MethodGet {
 		return filtertest.Response(http.StatusNoContent, "")
@@ -168,6 +171,7 @@ func (s *Store) usage(container string) (count, size int) {
 	return count, size
 }
 
+// listing returns a JSON response with the first limit items, sorted by name.
 func listing(items []map[string]any, reverse bool, limit int) *web.Response {
 	slices.SortFunc(items, func(a, b map[string]any) int {
 		if reverse {
@@ -229,12 +233,14 @@ func (s *Store) container(ctx context.Context, req *web.Request, p swift.Path) *
 	return resp
 }
 
+// describe adds a container's headers and usage to a response.
 func (s *Store) describe(resp *web.Response, header http.Header, count, size int) {
 	maps.Copy(resp.Header, header)
 	resp.Header.Set("X-Container-Object-Count", strconv.Itoa(count))
 	resp.Header.Set("X-Container-Bytes-Used", strconv.Itoa(size))
 }
 
+// list serves a container listing.
 func (s *Store) list(req *web.Request, container string) *web.Response {
 	q := req.Query()
 	reverse, delimiter, prefix := q.Get("reverse") != "" && q.Get("reverse") != "false", q.Get("delimiter"), q.Get("prefix")
@@ -271,6 +277,8 @@ func (s *Store) list(req *web.Request, container string) *web.Response {
 			hash = o.Header.Get("Etag")
 		}
 		kind := cmp.Or(o.Header.Get("X-Object-Sysmeta-Container-Update-Override-Content-Type"), o.Header.Get("Content-Type"))
+		// A swift.ListingFilter selects the rows whose content type has its parameter, and the empty objects whose hash
+		// has any parameter.
 		if !strings.Contains(kind, parameter) && (o.Data != "" || !strings.Contains(hash, ";")) {
 			continue
 		}

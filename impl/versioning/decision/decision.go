@@ -25,7 +25,7 @@ type Key interface {
 	Current() Object
 	// Version returns what the versions container has for an ID.
 	Version(id swift.Timestamp) Object
-	// Newest returns the newest version or delete marker other than one. It does not exist if there is none.
+	// Newest returns the newest version or delete marker whose ID is not except. If there is none, Exists is false.
 	Newest(except swift.Timestamp) Object
 	// Nulls returns the IDs of the null versions in the versions container, first the one that clients see. Only a
 	// write that did not use a record can have left several, or one beside a plain object.
@@ -56,6 +56,7 @@ type Object struct {
 	Link http.Header
 }
 
+// plain reports whether the key holds an object of its own, written while versioning was off, rather than a link.
 func (o *Object) plain() bool { return o.Exists && !o.Linked }
 
 func (o *Object) linksTo(id swift.Timestamp) bool { return o.Exists && o.Linked && o.ID == id }
@@ -92,12 +93,13 @@ type Op struct {
 
 	// Timestamp, if set, is the position of the write among the others. The request may be a repetition.
 	Timestamp swift.Timestamp
-	// Ordered reports that the caller can choose a later Timestamp if this one is too old. FirstAttempt reports that
-	// no earlier request has had it.
+	// Ordered reports that the caller can choose a later Timestamp if this one is too old. FirstAttempt reports that no
+	// earlier attempt of this write has used the Timestamp.
 	Ordered, FirstAttempt bool
 	// Imported makes a Put or Delete add a version with the ID Timestamp, which is current only if no other is newer.
 	Imported bool
-	// Replica lets it have the ID of a deleted version, because it can have no other, and an upload may have been staged under it.
+	// Replica lets an Imported version take the ID of a deleted version. A replica must keep its ID, and the tombstone
+	// may be that of an upload which was staged under the same ID.
 	Replica bool
 
 	// Bypass overrides retention in governance mode.

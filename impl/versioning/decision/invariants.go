@@ -55,7 +55,7 @@ func (p *plan) assertReplaceable(e Effect, earlier []Effect) {
 	assert.That(!p.protected(p.cur), "a locked plain object is not replaced", p.Kind)
 }
 
-// assertErasable checks the deletion of a version.
+// assertErasable checks an effect that deletes the version id. earlier are the effects before it.
 func (p *plan) assertErasable(id swift.Timestamp, earlier []Effect) {
 	if id.IsZero() {
 		return
@@ -64,7 +64,8 @@ func (p *plan) assertErasable(id swift.Timestamp, earlier []Effect) {
 	assert.That(!p.cur.linksTo(id) || slices.ContainsFunc(earlier, p.replacesCurrent), "a version is deleted after the link has left it", p.Kind, id)
 }
 
-// assertKeepsLock checks a change of metadata. That of a link has no lock.
+// assertKeepsLock checks that a Post effect does not weaken Object Lock. A link is exempt, because its metadata has no
+// lock.
 func (p *plan) assertKeepsLock(e Effect) {
 	o := p.cur
 	if !e.Target.IsZero() {
@@ -73,6 +74,7 @@ func (p *plan) assertKeepsLock(e Effect) {
 	assert.That(o.Linked || objectlock.CheckChange(o.Metadata, http.Header(e.Header), p.Bypass, p.now) == nil, "new metadata does not weaken a lock", e.Target)
 }
 
+// protected reports whether Object Lock forbids this operation to delete or replace o.
 func (p *plan) protected(o Object) bool {
 	return o.Exists && objectlock.Of(o.Metadata).Protects(p.Bypass, p.now)
 }

@@ -25,9 +25,12 @@ type plan struct {
 	refusal Verdict
 }
 
+// refuse makes Decide refuse the operation with v, unless an earlier step has refused it. The rule continues to run.
 func (p *plan) refuse(v Verdict) { p.refusal = cmp.Or(p.refusal, v) }
 
-// add appends an effect. Object servers refuse one that replaces data if a proxy that uses no record has just locked that.
+// add appends an effect. A proxy that uses no record, such as one of an earlier release, may lock an object after this
+// decision has read it. So a Link or Erase names the lock guards (objectlock.GuardHeader) that the decision has seen on
+// the object that it replaces, and object servers refuse it if they have a newer one.
 func (p *plan) add(e Effect) {
 	if e.Action == Link || e.Action == Erase {
 		replaced := p.cur
@@ -41,12 +44,14 @@ func (p *plan) add(e Effect) {
 	p.out.Effects = append(p.out.Effects, e)
 }
 
-// verify makes the write void if it is finished late, and such a proxy has locked an object meanwhile.
+// verify puts a Verify effect for the object o before all other effects. If another request finishes this write later,
+// and a proxy that uses no record has locked o meanwhile, the write becomes void before it has changed anything.
 func (p *plan) verify(o Object, target swift.Timestamp) {
 	p.out.Effects = slices.Insert(p.out.Effects, 0, Effect{Action: Verify, Target: target, At: o.Modified})
 }
 
-// check evaluates the operation's condition on an object.
+// check evaluates the operation's condition on an object. It returns Done if the condition holds, and otherwise the
+// refusal.
 func (p *plan) check(o Object) Verdict {
 	c := p.If
 	matches := func(list string) bool { return o.Exists && web.MatchesAny(list, []string{o.ETag}) }
@@ -69,7 +74,9 @@ func (p *plan) check(o Object) Verdict {
 	return Done
 }
 
-// destroy refuses the operation if Object Lock protects an object. Every step that deletes or replaces data calls it.
+// destroy must be called by every step that deletes or replaces data. It does not delete o itself. It refuses the
+// operation if Object Lock protects o, and adds the Verify effect that repeats this check if the write is finished
+// late.
 func (p *plan) destroy(o Object, target swift.Timestamp) {
 	if !o.Exists || o.Linked {
 		return
@@ -87,7 +94,8 @@ func (p *plan) erase(v Object) {
 	p.add(Effect{Action: Erase, Target: v.ID, At: p.after(v.Floor)})
 }
 
-// eraseNulls deletes the null versions in the versions container, except one. A hidden one that has had a lock remains.
+// eraseNulls deletes the null versions in the versions container, other than except. It spares a hidden one, which is
+// not the null version that clients see, if that has a retention or a legal hold, even one that has ended.
 func (p *plan) eraseNulls(except swift.Timestamp) {
 	for i, id := range p.key.Nulls() {
 		if id == except {
@@ -101,7 +109,9 @@ func (p *plan) eraseNulls(except swift.Timestamp) {
 	}
 }
 
-// vacate prepares the write at a timestamp that replaces the current object. A plain one is archived if versioning is enabled.
+// vacate prepares for a write with the timestamp at that replaces the current object. Only a plain object needs this.
+// With versioning enabled, it is archived as a version. With versioning suspended it will be lost, so Object Lock must
+// allow that.
 func (p *plan) vacate(at swift.Timestamp) {
 	switch {
 	case !p.cur.plain():
@@ -111,6 +121,7 @@ func (p *plan) vacate(at swift.Timestamp) {
 		p.requireCopyable(p.cur)
 		p.verify(p.cur, swift.Timestamp{})
 		stamp := p.cur.Written // preserves Last-Modified
+		// The copy must supersede an earlier copy or a tombstone under the same ID.
 		if earlier := p.key.Version(p.cur.ID); !earlier.Modified.IsZero() {
 			stamp = swift.NewTimestamp(max(stamp.Ticks(), earlier.Floor.Ticks())+1, 0)
 		}
@@ -141,7 +152,8 @@ func (p *plan) link(v Object, at swift.Timestamp) {
 	p.add(Effect{Action: Link, Source: v.ID, At: at.Link(), Header: expiringAfter(merged(p.Header, v.Link), at)})
 }
 
-// moveLink makes the next version current. It is dated just after the state that it replaces, and so overtakes no upload.
+// moveLink makes next the current version, or removes the key's object if next is a delete marker or does not exist.
+// The write is dated just after the state that it replaces, and so overtakes no upload in progress.
 func (p *plan) moveLink(next Object) {
 	at := p.cur.Floor
 	if p.cur.Modified.IsZero() { // the tombstone has been reclaimed, but its row may not be
@@ -158,6 +170,7 @@ func (p *plan) moveLink(next Object) {
 	}
 }
 
+// merged returns a new header with the fields of all headers. Later ones take precedence.
 func merged(headers ...http.Header) http.Header {
 	all := http.Header{}
 	for _, h := range headers {

@@ -10,8 +10,8 @@ import (
 	"apus/impl/swift/objectlock"
 )
 
-// put makes the staged version current. It keeps its place if it can, and is copied if another write has overtaken it,
-// if the caller has chosen its ID, or if versioning is suspended.
+// put makes the staged version current. It keeps the ID under which it was staged if it can. It is copied instead if
+// another write has overtaken it, if the caller has chosen its ID, or if versioning is suspended.
 func (p *plan) put() Verdict {
 	if p.Imported {
 		return p.insert()
@@ -29,13 +29,16 @@ func (p *plan) put() Verdict {
 	return Done
 }
 
-// putAt is put with the caller's timestamp. The ID then shows whether an earlier attempt has committed.
+// putAt is put for a caller that has chosen the timestamp at, and with it the version ID. The request may be a retry,
+// so putAt looks at what is stored under that ID to learn whether an earlier attempt has committed.
 func (p *plan) putAt(at swift.Timestamp) Verdict {
 	id := at.VersionID()
 	earlier, isPlain := p.key.Version(id), p.cur.plain() && p.cur.ID == id
 	if isPlain {
 		earlier = p.cur
 	}
+	// overtaken means that this write's link would lose to the key's last write. repeated means that the version ID has
+	// been written before.
 	overtaken, repeated := !at.Link().After(p.cur.Modified), !earlier.Written.IsZero()
 	foreign := repeated && (p.FirstAttempt || earlier.Exists && earlier.Digest != p.Staged.Digest) // the ID is another write's
 	replaced := repeated && (overtaken || !earlier.Exists)                                         // the earlier attempt is no longer current
@@ -62,7 +65,9 @@ func (p *plan) putAt(at swift.Timestamp) Verdict {
 	return Outdated
 }
 
-// install makes the staged version the current object, written at a timestamp.
+// install adds the effects that make the staged version the current object, with the timestamp at. If at has the staged
+// ID, the version only needs its row and the link. Otherwise it is copied, to the new ID or with versioning suspended
+// to the key itself, and then discarded.
 func (p *plan) install(at swift.Timestamp) {
 	v := p.Staged
 	v.ID = at.VersionID()
@@ -87,8 +92,9 @@ func (p *plan) install(at swift.Timestamp) {
 	}
 }
 
-// insert adds an imported version or delete marker at the place of its ID. The key's link or tombstone can be later than
-// all its versions, so it is dated by itself.
+// insert serves an Imported Put or Delete. It adds a version or delete marker with the caller's ID, and makes it
+// current only if it is the newest. The key's link or tombstone can be dated later than all its versions, and so later
+// than the new ID. The write that replaces it is then dated just after that link or tombstone.
 func (p *plan) insert() Verdict {
 	v := p.Staged
 	v.ID, v.Marker = p.Timestamp.VersionID(), p.Kind == Delete
@@ -131,7 +137,7 @@ func Discarding(id swift.Timestamp, now time.Time) Effect {
 	return Effect{Action: Discard, Target: id, At: swift.TombstoneAfter(id, now)}
 }
 
-// delete hides the current object behind a delete marker. With versioning suspended, the Swift API writes none.
+// delete hides the current object behind a delete marker. With versioning suspended, the Swift API writes no marker.
 func (p *plan) delete() Verdict {
 	if p.Imported {
 		return p.insert()
@@ -159,6 +165,7 @@ func (p *plan) delete() Verdict {
 	return existed(p.cur)
 }
 
+// existed returns the verdict for the deletion of o: Done if it existed, and otherwise Absent.
 func existed(o Object) Verdict {
 	if o.Exists {
 		return Done
@@ -166,7 +173,9 @@ func existed(o Object) Verdict {
 	return Absent
 }
 
-// selected returns the version or plain object that the operation is for, and its Effect.Target.
+// selected returns the version or plain object that the operation is for, and its Effect.Target: the ID of the version,
+// or zero for a plain object. Without a version ID, the operation is for the current object or, with Op.Null, the null
+// version.
 func (p *plan) selected() (Object, swift.Timestamp) {
 	id := p.Version
 	switch {
@@ -215,7 +224,9 @@ func (p *plan) remove() Verdict {
 	return existed(v)
 }
 
-// successor reports whether a version is the current one, given whether the key leads to it. If so, next takes its place.
+// successor serves the deletion of v. current reports whether v is the key's current version or current delete marker.
+// If so, next is the version that takes its place; with the Swift API, none does. linked tells whether v is the plain
+// object or the target of the key's link.
 func (p *plan) successor(v Object, linked bool) (next Object, current bool) {
 	hidesKey := v.Marker || p.Null && !v.Exists // a tombstone without a marker counts as a null marker
 	switch {
@@ -227,6 +238,8 @@ func (p *plan) successor(v Object, linked bool) (next Object, current bool) {
 		return next, false
 	}
 	next = p.key.Newest(v.ID)
+	// The key has no object. The marker is current if it is the newest version, or if its DELETE wrote the key's
+	// tombstone.
 	return next, !v.Exists || !next.ID.After(v.ID) || p.cur.ID == v.ID
 }
 
@@ -259,8 +272,10 @@ func (p *plan) restore() Verdict {
 // before the bucket had versioning, or one of an earlier release, makes such a write.
 const guardLifetime = 2 * time.Minute
 
-// update changes metadata. A POST of the Swift API replaces it, except for tags, locks and the marks of lifecycle rules, and
-// applies to the link too, which has the expiry time. Other updates replace a part, and leave Last-Modified as it is.
+// update changes metadata, in one of two ways. A POST of the Swift API replaces all metadata except tags, locks and the
+// marks of lifecycle rules. It is applied to the link too, which has the expiry time. Any other update (see
+// metaupdate.Replace) replaces only a part of the metadata, and is dated just after the version's last change, so that
+// Last-Modified stays as it is.
 func (p *plan) update() Verdict {
 	v, id := p.selected()
 	switch {
@@ -294,6 +309,8 @@ func (p *plan) update() Verdict {
 	return Done
 }
 
+// post adds the effect that replaces the metadata of target. It adds the request's Content-Type to metadata, if there
+// is one.
 func (p *plan) post(target swift.Timestamp, metadata http.Header, at swift.Timestamp) {
 	if contentType := p.Header.Get("Content-Type"); contentType != "" {
 		metadata.Set("Content-Type", contentType)
@@ -318,7 +335,8 @@ func (p *plan) rewrite() Verdict {
 // maxHandoffTime is how long a version that was written in an eventually consistent policy may be only on handoff nodes.
 const maxHandoffTime = 24 * time.Hour
 
-// repair moves a link whose version was deleted without a record, or has been lost.
+// repair moves a link whose version has been lost, or was deleted without a record. It leaves the link alone if the
+// version is recent and has no tombstone, because it may then be only on handoff nodes.
 func (p *plan) repair() Verdict {
 	if !p.cur.Linked {
 		return Done
@@ -330,8 +348,9 @@ func (p *plan) repair() Verdict {
 	return Done
 }
 
-// abandon deletes a staged version that the caller has found in no listing. Its upload then cannot commit.
-// If the nodes know nothing of it, it may still be on a minority of them or on a handoff.
+// abandon deletes a staged version that the caller has found in no listing. Its upload then cannot commit. The
+// tombstone is written even if the read has found no trace of the version, which may be on a minority of the nodes or
+// on a handoff.
 func (p *plan) abandon() Verdict {
 	v := p.key.Version(p.Version)
 	if deleted := !v.Exists && !v.Written.IsZero(); !deleted && !p.cur.linksTo(p.Version) {

@@ -79,7 +79,8 @@ func hiddenRange(clientQuery url.Values) url.Values {
 	return q
 }
 
-// addContainers merges the versions containers into a listing.
+// addContainers adds the bytes of each versions container in hidden to its bucket's entry in items. If the bucket has
+// no entry, the versions container is appended under the bucket's name. The result is not sorted.
 func addContainers(items, hidden []Entry) []Entry {
 	byName := map[string]Entry{}
 	for _, h := range hidden {

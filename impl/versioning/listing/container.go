@@ -76,7 +76,8 @@ func linkTarget(e Entry, hidden string) (name, account string) {
 	return p.Object, p.Account
 }
 
-// showLink gives an entry the size and ETag of the version that it links to, and returns its linkTarget.
+// showLink changes the entry of a link so that it has the size and ETag of its version, and returns what linkTarget
+// returned before the change. It leaves any other entry as it is.
 func showLink(e Entry, hidden string) (name, account string) {
 	if name, account = linkTarget(e, hidden); name == "" {
 		return "", ""
@@ -151,8 +152,9 @@ func (r *request) listVersions(ctx context.Context, resp *web.Response, p page) 
 	return replaceBody(resp, encodeListing(items))
 }
 
-// versionsRange returns the query for the versions container that corresponds to the client's
-// query, and the object whose listing resumes after version_marker.
+// versionsRange translates the client's query into q, the query for the versions container. older is the key within
+// which the listing resumes, if version_marker is a version ID. problem is the message for a 400, or "" if the query is
+// valid.
 func versionsRange(clientQuery url.Values) (q url.Values, older, problem string) {
 	marker, after := clientQuery.Get("marker"), clientQuery.Get("version_marker")
 	switch {
@@ -184,7 +186,8 @@ func versionsRange(clientQuery url.Values) (q url.Values, older, problem string)
 	return q, older, ""
 }
 
-// markIncomplete marks the objects of which a page lacks rows. cut reports that the last one has newer versions on the next page.
+// markIncomplete sets partial and linkUnread for the keys of which this page may not have read all rows. cut reports
+// that the page is reversed and full, so that the last key may have newer versions on the next page.
 func markIncomplete(keys []keyRows, clientQuery url.Values, cut bool) {
 	narrowed := clientQuery.Has("path") || clientQuery.Get("end_marker") != "" // these do not apply to the versions
 	for i := range keys {
@@ -193,7 +196,8 @@ func markIncomplete(keys []keyRows, clientQuery url.Values, cut bool) {
 	}
 }
 
-// within removes the objects after the last item of a full page. Their links have not been read, and the page has no room for them.
+// within returns the keys that lie within the page. If the bucket's listing is full, it drops the keys after its last
+// item: their links have not been read, and the page has no room for them.
 func (p *page) within(keys []keyRows, reverse bool, limit int) []keyRows {
 	if len(p.items) < max(limit, 1) {
 		return keys
@@ -202,7 +206,8 @@ func (p *page) within(keys []keyRows, reverse bool, limit int) []keyRows {
 	return slices.DeleteFunc(keys, func(k keyRows) bool { return k.key != last && (k.key > last) != reverse })
 }
 
-// outdated reports whether an item is not what the view of its object shows.
+// outdated reports whether a row of the bucket disagrees with the view of its key, which may have been read later. Such
+// a row is left out of the listing.
 func (p *page) outdated(item Entry) bool {
 	v, listed := p.views[item.Key()], currentOfRow(item, p.hidden)
 	if v == nil || listed.Plain {
@@ -258,8 +263,9 @@ func (p *page) merge(versions []Entry, reverse bool) []Entry {
 	return append(append(out, dirs...), p.unlisted(listed)...)
 }
 
-// latestDeleteMarkers returns the name of the newest delete marker of each object that does
-// not currently exist.
+// latestDeleteMarkers returns, for each key that has no current object, the name of the delete marker to list as the
+// latest. That is the newest marker which is neither pending nor deleted. Unless the listing is reversed, the key that
+// resumes after version_marker gets none, because its newer versions are on an earlier page.
 func (p *page) latestDeleteMarkers(versions []Entry, reverse bool) map[string]string {
 	newest := map[string]string{}
 	for _, e := range versions {
@@ -297,7 +303,8 @@ func (p *page) unlisted(listed map[string]bool) []Entry {
 	return out
 }
 
-// DeclareEffects declares the effects of a container's GET with the parameter versions.
+// DeclareEffects tells access control what a container's GET with ?versions does: it needs the S3 action
+// ListBucketVersions for the keys that it lists.
 func DeclareEffects(req *web.Request) {
 	req.Declared = req.Effects()
 	if req.Query().Has("path") { // it selects the current objects, but the prefix selects the versions

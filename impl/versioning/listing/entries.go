@@ -99,7 +99,8 @@ func parseLimit(text string, maxLimit int) int {
 	return maxLimit
 }
 
-// TakeNull removes versioned.NullParameter from a row and reports whether it is a null version.
+// TakeNull reports whether the row of the version id marks it as a null version. It also removes that mark,
+// versioned.NullParameter, from the row, so a second call returns false.
 func (e Entry) TakeNull(id string) (null bool) {
 	for _, key := range [...]string{"content_type", "hash"} {
 		if rest, is := versioned.CutNull(e.Text(key), id); rest != e.Text(key) {

@@ -30,7 +30,9 @@ type keyRows struct {
 	linkUnread bool
 }
 
-// agree reports whether the rows are those of a key that nobody is writing.
+// agree reports whether the key's row in the bucket and its newest row in the versions container fit together, as they
+// do when nobody is writing the key. If so, the listing can trust the rows, and need not read the key itself. strong
+// tells whether the policy is strongly consistent.
 func (k *keyRows) agree(strong bool, now time.Time) bool {
 	age := now.Sub(k.top.Time())
 	switch {
@@ -41,13 +43,16 @@ func (k *keyRows) agree(strong bool, now time.Time) bool {
 	case k.linkUnread:
 		return false
 	}
-	// An upload may have followed the first read. Without a record, the DELETE after it can still be refused.
-	// A marker that is not the newest row can then also be current.
+	// The bucket has no row for the key, so the newest row should be a delete marker. In an eventual policy that is not
+	// enough: an upload may have followed the read of the bucket, and the marker's DELETE can still be refused. A
+	// marker that is not the newest row can then also be current. So the marker must be older than a usual write takes,
+	// and the page must have the key's newest rows.
 	settled := age > usualWriteTime && !k.partial
 	return k.topIsMarker && (strong || settled)
 }
 
-// reachedBy reports whether a state of the key is that of the newest row or a later one.
+// reachedBy reports whether actual, the state that has been read from the key, reflects the write of the newest listed
+// row or a later write. If not, that write is unfinished or has failed, or its version has been deleted since.
 func (k *keyRows) reachedBy(actual versioned.Current) bool {
 	return !actual.ID.Before(k.top) && (!actual.Absent() || k.topIsMarker)
 }
@@ -62,8 +67,9 @@ type keyView struct {
 	deletedAfter swift.Timestamp
 }
 
-// view returns the view of rows that do not agree. actual has been read after them, and newest after that: it is the ID
-// of the key's newest row, or zero if there is none.
+// view decides how to list a key whose rows do not agree. actual is the state of the key, read after the rows. newest
+// is the ID of the key's newest row in the versions container, or zero if there is none. The caller has read it after
+// actual, or passes k.top.
 func (k *keyRows) view(actual versioned.Current, newest swift.Timestamp, strong bool, now time.Time) keyView {
 	if k.listed.Modified.Ticks() > actual.Modified.Ticks() && !strong { // the object may be only on handoff nodes
 		actual = k.listed
@@ -82,7 +88,8 @@ func (k *keyRows) view(actual versioned.Current, newest swift.Timestamp, strong 
 	return v
 }
 
-// lacks reports whether the current version or delete marker is in none of the rows.
+// lacks reports whether the listed rows lack the key's current object or delete marker, as when that was written after
+// they were read. The arguments are those of view.
 func (k *keyRows) lacks(actual versioned.Current, newest swift.Timestamp) bool {
 	switch {
 	case actual.Plain:
@@ -93,7 +100,9 @@ func (k *keyRows) lacks(actual versioned.Current, newest swift.Timestamp) bool {
 	return newest.After(k.top) && actual.ID.After(k.top)
 }
 
-// lastApplied returns the ID after which an unfinished write can still make its version current. It is never zero.
+// lastApplied returns the ID up to which a key in the state c has no pending writes. A version with a later ID may
+// belong to an unfinished write that will still make it current. The result is never zero, which keyView takes to mean
+// "none".
 func lastApplied(c versioned.Current) swift.Timestamp {
 	if c.Linked && c.Written.IsMovedLink() { // a write that loses to it repairs the link
 		return c.ID
@@ -106,13 +115,14 @@ func (v *keyView) pending(id swift.Timestamp) bool {
 	return !v.pendingAfter.IsZero() && id.After(v.pendingAfter)
 }
 
-// deleted reports whether a version's row is out of date.
+// deleted reports whether the row of a version is out of date, mostly because the version has been deleted since it was
+// listed.
 func (v *keyView) deleted(id swift.Timestamp) bool {
 	return !v.deletedAfter.IsZero() && id.After(v.deletedAfter) && !v.shown.LinksTo(id)
 }
 
-// latest reports whether a version or delete marker is current or about to be. Each API has a further rule for the
-// markers of a key without an object.
+// latest reports whether a version or delete marker is current or about to be. For a key without a current object, each
+// API may list another marker as the latest; see page.latestDeleteMarkers and s3Listing.isLatest.
 func (v *keyView) latest(id swift.Timestamp, marker bool) bool {
 	switch {
 	case v.shown.LinksTo(id), v.pending(id):
@@ -139,7 +149,8 @@ func currentOfRow(row Entry, hidden string) versioned.Current {
 	return cur
 }
 
-// summarize returns the keys that have rows in versions. names are the bucket's rows for at least those keys.
+// summarize returns a keyRows for each key that has rows in versions, a page of the versions container. names are the
+// bucket's rows for at least those keys.
 func summarize(names, versions []Entry, hidden string) (keys []keyRows) {
 	rows := make(map[string]Entry, len(names))
 	for _, row := range names {

@@ -22,7 +22,8 @@ const (
 
 var errNoState = errors.New("the key cannot be read")
 
-// viewKeys returns the views of the keys in a listing of the request's bucket.
+// viewKeys returns, by key, the view that decides which version is listed as the latest. If a key's rows agree, the
+// view comes from them. The other keys are read concurrently.
 func (r *request) viewKeys(ctx context.Context, keys []keyRows) (map[string]*keyView, *web.Response) {
 	views := make(map[string]*keyView, len(keys))
 	if len(keys) == 0 {
@@ -58,7 +59,8 @@ func (r *request) viewKeys(ctx context.Context, keys []keyRows) (map[string]*key
 	return views, nil
 }
 
-// finishedView finishes the key's last write first. Only committed writes have rows, so none of these is pending afterwards.
+// finishedView returns the view of a key in a strong policy. It finishes the key's last write before it reads the key.
+// Only committed writes have rows, so no listed version is pending afterwards.
 func (r *request) finishedView(ctx context.Context, k keyRows, finish FinishFunc) (keyView, error) {
 	finished, err := finish(ctx, k.key)
 	if err != nil {
@@ -72,8 +74,9 @@ func (r *request) finishedView(ctx context.Context, k keyRows, finish FinishFunc
 	return v, err
 }
 
-// awaitView gives a write in progress a moment to finish, so that the key rarely has two latest versions. If the key
-// cannot be read, every version after the listed one counts as pending.
+// awaitView returns the view of a key in an eventual policy. It gives a write in progress a moment to finish, so that
+// the key is rarely listed with two latest versions. waited measures the wait of the whole listing. If the key cannot
+// be read, every version after the one in the bucket's row counts as pending.
 func (r *request) awaitView(ctx context.Context, k keyRows, waited host.Stopwatch) keyView {
 	for delay := firstWriteWait; ; delay *= 2 {
 		v, err := r.readView(ctx, k, false)
@@ -90,7 +93,8 @@ func (r *request) awaitView(ctx context.Context, k keyRows, waited host.Stopwatc
 	}
 }
 
-// readView reads the key from a majority, and its newest row too unless the key accounts for the listed rows. It needs no encryption keys.
+// readView reads the key from a majority and returns its view. If that state does not reflect the newest listed row, it
+// also reads the key's newest row again, to learn whether that version has been deleted. It needs no encryption keys.
 func (r *request) readView(ctx context.Context, k keyRows, strong bool) (keyView, error) {
 	actual, errResp := r.reader.Current(atrest.WithOverride(ctx), k.key)
 	newest := k.top

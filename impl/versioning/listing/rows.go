@@ -51,6 +51,7 @@ func (r *Rows) Peek(ctx context.Context) Entry {
 // Pop consumes the row that Peek returned.
 func (r *Rows) Pop() { r.page = r.page[1:] }
 
+// fetch reads the next page into the buffer. A failure ends the listing and sets ErrResp.
 func (r *Rows) fetch(ctx context.Context) {
 	req, query := *r.Request, url.Values{}
 	req.Header = req.Header.Clone()
@@ -70,7 +71,8 @@ func (r *Rows) fetch(ctx context.Context) {
 	}
 }
 
-// accept buffers the page that follows the marker.
+// accept buffers a page, advances the marker past it, and doubles the limit for the next page. A short page is the
+// last.
 func (r *Rows) accept(page []Entry) {
 	r.page, r.done = page, len(page) < r.limit || len(page) == 0
 	if len(page) > 0 {
@@ -79,7 +81,8 @@ func (r *Rows) accept(page []Entry) {
 	r.limit = min(2*r.limit, r.maxLimit)
 }
 
-// seek makes the next page begin after marker, unless rows are buffered or it is past that already.
+// seek makes the next page begin after marker. It does nothing while rows are buffered, or if the listing has passed
+// marker.
 func (r *Rows) seek(marker string) {
 	if len(r.page) == 0 && marker > r.marker {
 		r.marker, r.limit = marker, min(FirstPage, r.maxLimit)

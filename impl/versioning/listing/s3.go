@@ -75,6 +75,7 @@ func (r *request) listForS3(ctx context.Context, lockedBucket bool, first []Entr
 	return l.out[:min(len(l.out), l.limit)], cmp.Or(l.names.ErrResp, l.versions.ErrResp)
 }
 
+// list returns the rows of a container in the request's account. limit is the size of the first page.
 func (l *s3Listing) list(container, prefix, delimiter string, limit int) *Rows {
 	req := l.Mover.Request(l.req, http.MethodGet, "v1", swift.Path{Account: l.path.Account, Container: container})
 	req.SetQuery(url.Values{"prefix": {prefix}, "delimiter": {delimiter}})
@@ -82,7 +83,8 @@ func (l *s3Listing) list(container, prefix, delimiter string, limit int) *Rows {
 	return l.Rows(req, limit)
 }
 
-// resume positions the listing after one version of the marker's key.
+// resume makes the listing continue within the key l.marker, after the version whose ID is after, which may be "null".
+// The bucket's listing begins after that key, so resume reads the key's row and puts it in front.
 func (l *s3Listing) resume(ctx context.Context, after string) *web.Response {
 	l.key = l.marker
 	keyRows := l.list(l.path.Container, l.marker, "", 1)
@@ -110,8 +112,10 @@ func (l *s3Listing) resume(ctx context.Context, after string) *web.Response {
 	return nil
 }
 
-// resumeAfterCopy positions the listing after the archived null version, if the key has turned out to have no plain object
-// any more. The page would otherwise list its own marker again, for as long as the row is out of date.
+// resumeAfterCopy serves a listing that resumes after a null version which the key's row shows as a plain object. If
+// the key has turned out to have no plain object any more, the null version may have been archived, and the listing
+// must continue after that copy. Otherwise the page would list the version that it resumes after again, for as long as
+// the row is out of date.
 func (l *s3Listing) resumeAfterCopy(ctx context.Context, cur versioned.Current) *web.Response {
 	id, errResp := l.reader.NullVersion(ctx, l.key, cur)
 	if errResp != nil || id.IsZero() {
@@ -135,7 +139,8 @@ func (l *s3Listing) group(key string) string {
 	return ""
 }
 
-// nextKey returns the key or common prefix of the next row of a container; empty at the end.
+// nextKey returns the key or common prefix of the next row of list, or "" at the end. It does not consume that row, but
+// does skip rows that name no key.
 func (l *s3Listing) nextKey(ctx context.Context, list *Rows) string {
 	for ; list.Peek(ctx) != nil; list.Pop() {
 		row := list.Peek(ctx)
@@ -184,8 +189,9 @@ func (l *s3Listing) skipGroup(ctx context.Context, list *Rows, group, stored str
 	}
 }
 
-// viewOf returns the view of the key whose rows are next in the versions container. It also gets those of the keys
-// that follow on the page, as far as the rows of both containers are buffered.
+// viewOf returns the view of key, whose rows are next in the versions container. So that keys can be read concurrently,
+// it also computes and caches the views of the following keys on the page, as far as the rows of both containers are
+// buffered. resumed reports that the page begins within key.
 func (l *s3Listing) viewOf(ctx context.Context, key string, resumed bool) (_ *keyView, errResp *web.Response) {
 	if l.views[key] == nil {
 		rows := l.versions.page[:min(len(l.versions.page), l.limit-len(l.out))]
@@ -256,7 +262,9 @@ func (l *s3Listing) listKey(ctx context.Context, key string) *web.Response {
 	return nil
 }
 
-// isLatest reports whether the key's next row is listed as the latest.
+// isLatest reports whether row, the key's next row, is listed as the latest. Beyond the rule of keyView.latest, a
+// delete marker is the latest if the key has no current object and the marker is its newest row that is not pending. If
+// the page begins within the key, isLatest may have to list the key's newest row to find out.
 func (l *s3Listing) isLatest(ctx context.Context, k *keyListing, row Entry, id swift.Timestamp) (bool, *web.Response) {
 	switch marker := row.IsMarker(); {
 	case k.latest(id, marker):
@@ -271,7 +279,8 @@ func (l *s3Listing) isLatest(ctx context.Context, k *keyListing, row Entry, id s
 	return first.Key() == row.Key(), top.ErrResp
 }
 
-// listVersion lists a row of the versions container.
+// listVersion adds a row of the versions container to the page, unless the row is out of date or is that of a replaced
+// null version. If the current version is newer and has no row yet, it is added first.
 func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row Entry) *web.Response {
 	_, id, _ := versioned.ParseName(row.Key())
 	switch {
@@ -309,8 +318,10 @@ func (l *s3Listing) listVersion(ctx context.Context, k *keyListing, row Entry) *
 	return nil
 }
 
-// outlivesReplacement reports whether a stored null version has been replaced, but remains because of its lock.
-// The rows may be older than the object, so it may instead be the copy of one that has been listed as plain.
+// outlivesReplacement serves a row that is marked as a null version, although the listing shows another null version
+// for the key. It reports whether the row is listed all the same, under its timestamp ID. That is so for a replaced
+// null version that remains because it has had a lock. The rows may be older than the key's state, so the row could
+// instead be the archived copy of the plain object that has just been listed. The key is read again to exclude that.
 func (l *s3Listing) outlivesReplacement(ctx context.Context, id swift.Timestamp) (bool, *web.Response) {
 	if !l.lockedBucket {
 		return false, nil
@@ -350,6 +361,7 @@ func (l *s3Listing) listLink(k *keyListing) {
 	}
 }
 
+// add appends a row to the page as the version id of the key that is being listed.
 func (l *s3Listing) add(row Entry, id swift.Timestamp, latest bool) {
 	if !row.IsMarker() { // the ID of a lifecycle rule's marker is backdated
 		row["last_modified"] = id.ISO()

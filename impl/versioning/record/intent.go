@@ -25,6 +25,8 @@ type Intent struct {
 
 const queuePrefix = "intents-"
 
+// name returns the name of the intent's row, which holds all its fields: "<queued>/<token>/<policy>/<staged
+// ID>/<account>/<container>/<key>". The intent for a bucket has no key.
 func (i Intent) name() string {
 	return fmt.Sprintf("%s/%s/%d/%s%s", i.queued.Normal(), i.token, i.Policy, i.Staged.Normal(), i.Path)
 }
@@ -47,12 +49,14 @@ func (i Intent) row() rows.Row {
 	return rows.Row{Name: i.name(), At: i.queued, Value: "application/x-versioning-intent"}
 }
 
-// intents returns a queue of intents, or for "" their account.
+// intents returns the queue of intents in the named container. For "", it returns their account, which lists the
+// queues.
 func (s *Store) intents(queue string) rows.Queue {
 	return rows.Queue{Proxy: s.Proxy, NewRequest: s.NewRequest, Path: swift.Path{Account: swift.RecordsAccount, Container: queue}}
 }
 
-// queue adds an intent. The subject of the first one in a batch chooses the container.
+// queue stores an intent. Concurrent intents are stored as one batch, in the container that is named after the first
+// hexadecimal digit of the first intent's digest.
 func (s *Store) queue(ctx context.Context, i Intent) error {
 	if assert.Thorough() {
 		parsed, ok := parseIntent(i.name())

@@ -81,6 +81,7 @@ type Subject struct {
 	Policy int
 }
 
+// digest returns the SHA-256 of the subject's path in hexadecimal, which is the object name of its record.
 func (s Subject) digest() string {
 	sum := sha256.Sum256([]byte(s.Path.String()))
 	return hex.EncodeToString(sum[:])
@@ -111,10 +112,14 @@ type record struct {
 	age    host.Stopwatch
 }
 
+// name returns the name of this state of the record: the token of the swap that wrote it (see nextToken), or
+// "@<timestamp>" if the record does not exist.
 func (r *record) name() string { return r.history[len(r.history)-1] }
 
+// follows reports whether the named state is this one, or one of the predecessors that the history still has.
 func (r *record) follows(name string) bool { return slices.Contains(r.history, name) }
 
+// request returns a pre-authorized request for the object that holds a subject's record.
 func (s *Store) request(method string, of Subject) *web.Request {
 	r := s.NewRequest(method, swift.Path{Account: swift.RecordsAccount, Container: "records", Object: of.digest()})
 	swift.SetPolicyIndex(r.Header, of.Policy)
@@ -123,7 +128,8 @@ func (s *Store) request(method string, of Subject) *web.Request {
 	return r
 }
 
-// load reads a record. It needs no encryption keys.
+// load reads the state of a record with a HEAD, which leaves out the effects and needs no encryption keys. A missing
+// record is not an error. If the replicas agree on no state, load returns the newest one and marks it as undecided.
 func (s *Store) load(ctx context.Context, of Subject) (*record, error) {
 	r := &record{read: s.Clock.Now(), age: host.StartStopwatch()}
 	req := s.request(http.MethodHead, of)
@@ -155,7 +161,8 @@ func (s *Store) load(ctx context.Context, of Subject) (*record, error) {
 // errConflict means that the record is no longer the one that was read. Nothing has been written.
 var errConflict = errors.New("another write has committed")
 
-// effects reads the effects of a record.
+// effects reads the body of the record r and returns its effects. It returns errConflict if r has been replaced or
+// deleted.
 func (s *Store) effects(ctx context.Context, of Subject, r *record) (effects []decision.Effect, err error) {
 	if r.last.Action == "" {
 		return nil, nil
@@ -180,7 +187,9 @@ func (s *Store) effects(ctx context.Context, of Subject, r *record) (effects []d
 // errUnknown means that a swap may have succeeded, or may yet.
 var errUnknown = errors.New("the outcome of the commit is unknown")
 
-// swap replaces the record base, and returns the new one.
+// swap is the compare-and-swap that commits a write. It replaces the record base by one with the given effects, appends
+// token to its history, and returns the new record. reserve is the swift.BackendUseReserve of the PUT. swap returns
+// errConflict if base is no longer current, and errUnknown if the response leaves the outcome open.
 func (s *Store) swap(ctx context.Context, of Subject, base *record, token, reserve string, effects []decision.Effect) (*record, error) {
 	next := &record{exists: true, history: append(slices.Clone(base.history[max(0, len(base.history)-maxHistory):]), token)}
 	assert.That(next.follows(base.name()), "the history of a record names its predecessor, by which a lost response is resolved")
@@ -222,7 +231,8 @@ func (s *Store) swap(ctx context.Context, of Subject, base *record, token, reser
 	return nil, fmt.Errorf("%w: %w", errUnknown, rows.Unexpected(req, resp))
 }
 
-// retire deletes a record whose effects have been applied. The tombstone has the record's ticks, and so loses to any later record.
+// retire deletes a record whose effects have been applied, or can never be. The tombstone differs from the record's
+// timestamp only in its offset, so it loses to any record that has been committed meanwhile.
 func (s *Store) retire(ctx context.Context, of Subject, r *record) error {
 	req := s.request(http.MethodDelete, of)
 	at := r.at.WithOffset(r.at.Offset() + 1).BackdatedAt(s.Clock.Now())

@@ -77,6 +77,8 @@ type Transaction struct {
 	committed bool
 }
 
+// proposal is a swap that the transaction has attempted. base and token are the names of the old and the new record.
+// chosen is called once the swap is known to have succeeded.
 type proposal struct {
 	base, token string
 	effects     []decision.Effect
@@ -131,8 +133,9 @@ func (t *Transaction) Committed() bool { return t.committed }
 // MayCommit reports whether the transaction has committed or may yet.
 func (t *Transaction) MayCommit() bool { return t.committed || len(t.unsettled) > 0 }
 
-// settle writes an undecided record again, because its effects must not be applied while it can lose. It returns errConflict
-// if the record is to be read again.
+// settle serves an undecided record, which may be on a minority of the replicas. Its effects must not be applied while
+// it can still lose to another record, so settle commits them again in a new one. It returns errConflict even on
+// success, which makes Begin read the record again.
 func (t *Transaction) settle(ctx context.Context, r *record) error {
 	effects, err := t.store.effects(ctx, t.subject, r)
 	if err == nil {
@@ -144,7 +147,9 @@ func (t *Transaction) settle(ctx context.Context, r *record) error {
 	return err
 }
 
-// finish applies the effects of another transaction. They are applied in order, so the last one stands for all.
+// finish applies the effects of the record r, unless that has been done. Effects are applied in order, so it is enough
+// to check the last one. If an effect can never be applied, the record is deleted, and finish returns errConflict so
+// that Begin reads again.
 func (t *Transaction) finish(ctx context.Context, r *record) error {
 	if r.last.Action == "" {
 		return nil
@@ -164,7 +169,8 @@ func (t *Transaction) finish(ctx context.Context, r *record) error {
 	return nil
 }
 
-// apply applies the effects of r, which may be nil if a later record has replaced it.
+// apply applies the effects of the record r in order. If one can never be applied (ErrVoid), it deletes r, which would
+// otherwise block the key. r is nil if a later record may have replaced it; nothing is deleted then.
 func (t *Transaction) apply(ctx context.Context, r *record, effects []decision.Effect) error {
 	for _, e := range effects {
 		switch err := t.applyOne(ctx, e); {
@@ -182,7 +188,9 @@ func (t *Transaction) apply(ctx context.Context, r *record, effects []decision.E
 	return nil
 }
 
-// applyOne applies an effect. Two transactions that do so at once can each get too few nodes, although together they reach all.
+// applyOne applies an effect. If two transactions do so at once, each can fail because too few nodes accept its write,
+// although together they reach all nodes. So after a failure, applyOne checks whether the effect is stored all the
+// same, and then only sends its row.
 func (t *Transaction) applyOne(ctx context.Context, e decision.Effect) error {
 	err := t.applier.Apply(ctx, e)
 	if refused := (*rows.StatusError)(nil); !errors.As(err, &refused) || errors.Is(err, ErrVoid) || !e.HasRow() {
@@ -194,7 +202,9 @@ func (t *Transaction) applyOne(ctx context.Context, e decision.Effect) error {
 	return t.applier.Apply(ctx, decision.Effect{Action: decision.List, Target: e.Target, At: e.At})
 }
 
-// Announce queues an intent. staged is the ID of the version that the transaction is about to store. If it is zero, an earlier intent suffices.
+// Announce queues an intent, so that the object-expirer cleans up if this proxy does not finish the transaction. staged
+// is the ID of the version that the transaction is about to store, or zero. With zero, Announce does nothing if the
+// transaction has already queued an intent.
 func (t *Transaction) Announce(ctx context.Context, staged swift.Timestamp) error {
 	if t.announced && staged.IsZero() {
 		return nil
@@ -204,12 +214,16 @@ func (t *Transaction) Announce(ctx context.Context, staged swift.Timestamp) erro
 	return err
 }
 
-// nextToken returns the name of a new record. It tells whether that has effects of this transaction.
+// nextToken returns a name for a record that this transaction is about to write: the transaction's token, a sign and
+// six random characters, such as "N4XQ7KD2MZP5A+R3TB6W". The sign is "+" if the record has this transaction's own
+// effects, and "-" otherwise. InHistory relies on the sign.
 func (t *Transaction) nextToken(own bool) string {
 	const length = 6
 	return t.token + map[bool]string{true: "+", false: "-"}[own] + rand.Text()[:length]
 }
 
+// swap is Store.swap, but first ensures that the transaction has an intent, by which the object-expirer finds the
+// record.
 func (t *Transaction) swap(ctx context.Context, base *record, token, reserve string, effects []decision.Effect) (*record, error) {
 	if err := t.Announce(ctx, swift.Timestamp{}); err != nil {
 		return nil, err
@@ -245,8 +259,10 @@ func Commit[R any](ctx context.Context, t *Transaction, decide func() (R, []deci
 	return result, ErrContended
 }
 
-// resolve looks for the unsettled swaps in the history of the record. One that is not there can no longer succeed once
-// the transaction has committed again, because that takes a higher ballot.
+// resolve finds out whether one of the transaction's swaps with an unknown outcome has succeeded, by looking for its
+// token in the history of the record. If so, it applies that swap's effects and returns true. A swap that is not in the
+// history can no longer succeed once the transaction has committed again, because that commit takes a higher Paxos
+// ballot.
 func (t *Transaction) resolve(ctx context.Context) (committed bool, err error) {
 	for _, p := range t.unsettled {
 		if t.base.follows(p.token) {
@@ -261,7 +277,9 @@ func (t *Transaction) resolve(ctx context.Context) (committed bool, err error) {
 	return false, nil
 }
 
-// propose commits effects and applies them. It calls chosen if they are committed.
+// propose makes one attempt to commit effects, and applies them if it succeeds. It calls chosen once they are
+// committed. If there are no effects and no earlier swap has an unknown outcome, it writes nothing: it only reads the
+// record again, to confirm that the decision was made on the current state.
 func (t *Transaction) propose(ctx context.Context, effects []decision.Effect, chosen func()) error {
 	if len(effects) == 0 && len(t.unsettled) == 0 {
 		now, err := t.store.load(ctx, t.subject)
@@ -293,8 +311,9 @@ func (t *Transaction) propose(ctx context.Context, effects []decision.Effect, ch
 	return t.apply(ctx, next, effects)
 }
 
-// sendLastRow repeats the container update of the record's last effect. The object servers may have stored that effect and
-// crashed before they sent its row, and once the record is replaced or deleted, nothing tells that the row is missing.
+// sendLastRow repeats the container update of the record's last effect, before the record is replaced or deleted. The
+// object servers may have stored that effect and crashed before they sent its row, and without the record nothing would
+// tell that the row is missing. next are the effects about to be committed, which may write the same row anyway.
 func (t *Transaction) sendLastRow(ctx context.Context, next []decision.Effect) error {
 	last := t.base.last
 	writesSameRow := func(e decision.Effect) bool {
@@ -325,7 +344,8 @@ func (t *Transaction) Retire(ctx context.Context) error {
 	return t.store.retire(ctx, t.subject, t.base)
 }
 
-// Resume continues the transaction of an intent, whose proxy may still be at work.
+// Resume makes t stand for the transaction that has queued an intent, so that InHistory looks for that transaction's
+// commits. The proxy that began it may still be at work.
 func (t *Transaction) Resume(i Intent) { t.token, t.announced = i.token, true }
 
 // InHistory reports whether the record shows that the transaction has committed, and whether it has written the record last.
