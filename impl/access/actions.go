@@ -2,7 +2,8 @@ package access
 
 import "apus/impl/swift/effect"
 
-// actionsOf returns the S3 actions to which an effect amounts in a bucket. The second may be empty.
+// actionsOf returns the one or two S3 actions, such as "GetObject", that a policy must allow for an effect in a bucket.
+// If there is only one, the second is empty.
 func actionsOf(e effect.Effect, bucket Bucket) [2]string {
 	byID := e.On.Version != ""
 	if e.Action != "" {
@@ -34,7 +35,9 @@ func actionsOf(e effect.Effect, bucket Bucket) [2]string {
 	return [2]string{"PutBucketPolicy"} // an unknown effect may give others access, as a policy does
 }
 
-// destruction returns the actions that remove a target for good.
+// destruction returns the S3 actions that are needed to remove a target for good. A part of a multipart upload may
+// belong to the current version or to an older one, so it needs both delete actions in a bucket that keeps old
+// versions.
 func destruction(on effect.Target, bucket Bucket) [2]string {
 	switch {
 	case on.Key == "":
@@ -47,7 +50,8 @@ func destruction(on effect.Target, bucket Bucket) [2]string {
 	return [2]string{"DeleteObject"}
 }
 
-// ActionName returns the name of an action on the current object or, with byID, on a version. Some actions have only one name.
+// ActionName returns the name of an action on the current object or, with byID, on a version that the request names:
+// "GetObjectAcl" becomes "GetObjectVersionAcl". An action without such a variant is returned unchanged.
 func ActionName(action string, byID bool) string {
 	if !byID {
 		return action

@@ -18,6 +18,8 @@ type conditionValues struct {
 	anonymous, askedName bool
 }
 
+// get returns the values of a condition key, and remembers them for later calls. It serves as
+// [accesspolicy.Request.Value].
 func (c *conditionValues) get(key string) ([]string, error) {
 	if c.anonymous && accesspolicy.NamesAnonymous(key) {
 		c.askedName = true
@@ -35,7 +37,8 @@ func (c *conditionValues) get(key string) ([]string, error) {
 	return values, nil
 }
 
-// forgetAnonymous makes the keys that name an anonymous client absent. It reports whether a policy has used one.
+// forgetAnonymous stops get from returning "anonymous" for aws:userid and aws:PrincipalAccount, so that an unsigned
+// request lacks these keys. It reports whether a policy has been given that value, and so might now decide differently.
 func (c *conditionValues) forgetAnonymous() bool {
 	c.anonymous = false
 	return c.askedName
@@ -64,9 +67,11 @@ func TagValues(key string, existing, requested func() (tags.List, error)) (value
 	return values, true, err
 }
 
-// VersionIDs returns the values of s3:VersionId. A null version has two IDs, null and the timestamp under which it is or
-// will be archived, and a condition must not depend on which one the client has used. head returns the
-// header of a majority's response to an S3 HEAD of a version, which need not exist.
+// VersionIDs returns the values of the condition key s3:VersionId for a request that names the version id.
+//
+// A null version has two IDs: "null", and the timestamp under which it is or will be stored in the versions container.
+// VersionIDs returns both, so that a client cannot evade a condition by using the other one. head returns the header of
+// a majority's response to an S3 HEAD of a version, which need not exist.
 func VersionIDs(id string, head func(id string) (http.Header, error)) ([]string, error) {
 	if at, err := swift.ParseTimestamp(id); err == nil {
 		id = at.Internal()

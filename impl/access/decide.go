@@ -76,12 +76,14 @@ func Decide(who *Identity, effects []effect.Effect, facts Facts) Verdict {
 	return v
 }
 
+// decision holds the inputs of one call of Decide.
 type decision struct {
 	who   *Identity
 	facts Facts
 }
 
-// countsAllows reports whether a policy can give the sender a right.
+// countsAllows reports whether an Allow in a policy can give the sender a right. If not, only Deny statements apply to
+// it.
 func (d decision) countsAllows() bool {
 	switch d.who.Class {
 	case IAM:
@@ -92,7 +94,7 @@ func (d decision) countsAllows() bool {
 	return false
 }
 
-// assertJustified checks the limits that hold for every request that is allowed. It causes no lookups.
+// assertJustified asserts the invariants that hold for every verdict that allows a request. It causes no lookups.
 func (d decision) assertJustified(v Verdict, effects []effect.Effect) {
 	if !v.Allowed() {
 		return
@@ -108,7 +110,8 @@ func (d decision) assertJustified(v Verdict, effects []effect.Effect) {
 	}
 }
 
-// withoutAllows decides about a sender whom policies can only restrict.
+// withoutAllows decides about a sender to whom an Allow gives nothing. The ACLs must admit the sender, and no policy
+// may deny an action. Unless the sender owns the account, the bucket's policy must have no Deny at all.
 func (d decision) withoutAllows(effects []effect.Effect) Verdict {
 	owner, refusal := d.facts.ACL("")
 	if refusal != nil {
@@ -125,7 +128,9 @@ func (d decision) withoutAllows(effects []effect.Effect) Verdict {
 	return Verdict{Outcome: ByACL}
 }
 
-// unlessClosed refuses what a request asks of a bucket whose policy has any Deny.
+// unlessClosed returns the outcome Closed if the client asks for anything in a bucket whose policy has a Deny
+// statement, whatever that statement is about. Otherwise it returns ByACL. Effects that only accompany the request do
+// not count.
 func (d decision) unlessClosed(effects []effect.Effect) Verdict {
 	for _, e := range effects {
 		if e.Need != effect.Required {
@@ -143,7 +148,8 @@ func (d decision) unlessClosed(effects []effect.Effect) Verdict {
 
 func (b Bucket) denies() bool { return b.Policy != nil && b.Policy.Denies() }
 
-// byPolicies evaluates the policies, and asks the ACLs about what they leave open.
+// byPolicies judges each effect by the policies. A Deny or any other definite refusal ends the decision. If some effect
+// merely lacks an Allow, the ACLs decide about the whole request.
 func (d decision) byPolicies(effects []effect.Effect) Verdict {
 	v := Verdict{Outcome: ByPolicy}
 	for _, e := range effects {
@@ -152,6 +158,7 @@ func (d decision) byPolicies(effects []effect.Effect) Verdict {
 		case ByACL:
 			v.Outcome = min(v.Outcome, ByACL)
 		case NotAllowed, NeedsOwner:
+			// Keep the strictest verdict so far; see the order of the outcomes.
 			if one.Outcome < v.Outcome {
 				v = one
 			}
@@ -165,13 +172,16 @@ func (d decision) byPolicies(effects []effect.Effect) Verdict {
 	switch owner, refusal := d.facts.ACL(v.Action); {
 	case refusal != nil:
 		v.Err = refusal
-	case owner || v.Outcome == NotAllowed || d.who.Class != IAM: // Swift's account ACLs let other users change most settings
+	// The ACLs admit the sender. That suffices, except for an IAM user and an effect that needs an owner. Users of
+	// other auth filters need not be owners then, because Swift's account ACLs let them change most settings.
+	case owner || v.Outcome == NotAllowed || d.who.Class != IAM:
 		return Verdict{Outcome: ByACL}
 	}
 	return v
 }
 
-// judge applies the policies to one effect.
+// judge applies the policies to one effect. The outcomes NotAllowed and NeedsOwner are not final: byPolicies then asks
+// the ACLs.
 func (d decision) judge(e effect.Effect) Verdict {
 	if !d.who.MayUse(e.On) {
 		return Verdict{Outcome: OffLimits, On: e.On}
@@ -180,8 +190,10 @@ func (d decision) judge(e effect.Effect) Verdict {
 	switch {
 	case err != nil:
 		return Verdict{Outcome: Undecided, Err: err}
+	// A bucket policy cannot keep the account's root from reading, replacing or deleting that policy.
 	case bucket.Policy != nil && managesPolicy(e.Action) && d.isRoot(e.On):
 		return Verdict{Outcome: ByACL}
+	// A Deny cannot match such an object, so any Deny closes it to all but owners.
 	case bucket.denies() && isClientSegment(e.On) && !d.isOwner():
 		return Verdict{Outcome: Closed, On: e.On}
 	}
@@ -205,6 +217,7 @@ func (d decision) judge(e effect.Effect) Verdict {
 	return v
 }
 
+// needsAllow reports whether the sender needs an Allow for an effect, or only the absence of a Deny; see [effect.Need].
 func (d decision) needsAllow(e effect.Effect) bool {
 	return e.Need == effect.Required || e.Need == effect.Incidental && d.who.Class == IAM
 }
@@ -213,7 +226,8 @@ func managesPolicy(action string) bool {
 	return action == "GetBucketPolicy" || action == "PutBucketPolicy" || action == "DeleteBucketPolicy"
 }
 
-// isRoot reports whether the sender is one whom a bucket's policy must not keep from repairing it.
+// isRoot reports whether the sender is the root of the target's account: the IAM user root, or an owner according to
+// another auth filter. A bucket policy must not keep such a sender from repairing the policy.
 func (d decision) isRoot(on effect.Target) bool {
 	if d.who.Class == IAM {
 		return d.who.Root && d.who.Account == on.Account
@@ -226,7 +240,9 @@ func (d decision) isOwner() bool {
 	return owner && refusal == nil
 }
 
-// isClientSegment reports whether a target is a Swift client's own object in a bucket's parts container, which no resource of its policy matches.
+// isClientSegment reports whether a target is an object that a Swift client has stored in a bucket's parts container,
+// and that is not part of a multipart upload. Such an object belongs to no key of the bucket, so no resource in the
+// bucket's policy matches it.
 func isClientSegment(on effect.Target) bool {
 	_, role := objectlock.BucketOf(on.Bucket)
 	return role == objectlock.Parts
@@ -245,7 +261,10 @@ func (d decision) evaluate(e effect.Effect, bucket Bucket, action string) (_ acc
 	}
 	rules := bucket.Policy.For(who.Rights)
 	result, err := rules.Decide(r)
-	if err == nil && result != accesspolicy.Deny && values.forgetAnonymous() { // stored policies may exclude unsigned requests by the absence of these keys
+	// In an unsigned request, aws:userid and aws:PrincipalAccount have the value "anonymous". A stored policy may
+	// instead recognize unsigned requests by the absence of these keys. If the policy has used one, it is therefore
+	// evaluated again without them, and the stricter result counts.
+	if err == nil && result != accesspolicy.Deny && values.forgetAnonymous() {
 		var without accesspolicy.Decision
 		if without, err = rules.Decide(r); without != accesspolicy.Allow {
 			result = without
@@ -257,12 +276,14 @@ func (d decision) evaluate(e effect.Effect, bucket Bucket, action string) (_ acc
 	return result, r.Reason, err
 }
 
-// admitsVisitor reports whether an Allow counts for a sender from outside the bucket's account.
+// admitsVisitor reports whether an Allow counts for a sender from outside the bucket's account. It never does for an
+// IAM user or a session. For others it does, unless the policy is public and the bucket has RestrictPublicBuckets.
 func (d decision) admitsVisitor(bucket Bucket) bool {
 	return d.who.Class != IAM && !(bucket.RestrictsPublic && bucket.Policy.Public())
 }
 
-// unlessLocked returns v unless the request would change a bucket with Object Lock in a way that does not respect it.
+// unlessLocked returns v, or the outcome Locked if a request of the Swift API would change a bucket with Object Lock.
+// locks.go gives the reason.
 func (d decision) unlessLocked(effects []effect.Effect, v Verdict) Verdict {
 	for _, e := range effects {
 		if !mayDefeatLock(e) {

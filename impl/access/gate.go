@@ -45,8 +45,11 @@ type Attempt struct {
 	Signature func(key string) []string
 }
 
-// CheckEffects returns the response that refuses an attempt, or nil. authorize is the decision of the ACLs.
-// It always runs, because auth filters also validate headers in it and set web.Grant.Owner.
+// CheckEffects returns the response that refuses an attempt, or nil. authorize is the auth filter's decision by the
+// ACLs. It runs even if the policies suffice, because auth filters also validate headers in it and set web.Grant.Owner.
+//
+// An allowed request can be changed: a copy may lose the S3 ACL of its source, and a read that only the ACLs have
+// allowed is kept from private objects (see private.go).
 func (g *Gate) CheckEffects(ctx context.Context, req *web.Request, a Attempt, authorize web.Authorizer) *web.Response {
 	denial := authorize(ctx, req)
 	failed := denial != nil && denial.Status != http.StatusUnauthorized && denial.Status != http.StatusForbidden
@@ -75,7 +78,9 @@ func (g *Gate) CheckEffects(ctx context.Context, req *web.Request, a Attempt, au
 	return v.response()
 }
 
-// dropCopiedGrants makes a copy private, as in S3, unless the sender may set its ACL. In Swift, a copy has the S3 grants of its source.
+// dropCopiedGrants removes the S3 ACL from the header of a copy, unless the sender may perform PutObjectAcl on the
+// destination. A Swift copy takes over its source's sysmeta, which includes the ACL, whereas an S3 copy does not
+// inherit grants.
 func (l *lookUp) dropCopiedGrants(on effect.Target) error {
 	const grants, legacyGrants = "X-Object-Sysmeta-S3api-Acl", "X-Object-Sysmeta-Swift3-Acl"
 	h := l.req.Header
@@ -92,13 +97,14 @@ func (l *lookUp) dropCopiedGrants(on effect.Target) error {
 	return nil
 }
 
-// Allows reports whether the policies alone allow effects.
+// Allows reports whether the policies alone allow effects, as if the ACLs had refused the sender.
 func (g *Gate) Allows(ctx context.Context, req *web.Request, who *Identity, effects []effect.Effect) bool {
 	facts := &lookUp{Gate: g, ctx: ctx, req: req, refused: true}
 	return facts.decide(Attempt{Sender: who, Effects: effects}).Allowed()
 }
 
-// OwnPoliciesAllow reports whether the identity and session policies of an IAM user allow effects. It sends no request.
+// OwnPoliciesAllow reports whether the identity and session policies of an IAM user allow effects. It ignores bucket
+// policies, ACLs and Object Lock, and so looks up no bucket.
 func (g *Gate) OwnPoliciesAllow(req *web.Request, who *Identity, effects []effect.Effect) bool {
 	return Decide(who, effects, withoutBuckets{&lookUp{Gate: g, req: req, who: who, refused: true}}).Allowed()
 }
@@ -109,7 +115,8 @@ type withoutBuckets struct{ *lookUp }
 func (withoutBuckets) Bucket(effect.Target) (Bucket, error) { return Bucket{}, nil }
 func (withoutBuckets) Locked(effect.Target) (bool, error)   { return false, nil }
 
-// response returns the refusal of a request of the Swift API, or nil.
+// response returns the response with which the Swift API refuses a request, or nil if the verdict allows it. Only a
+// client whom the ACLs have admitted is told the reason. Undecided becomes 503, unless its error is itself a 403.
 func (v Verdict) response() *web.Response {
 	switch v.Outcome {
 	case ByACL, ByPolicy:

@@ -46,7 +46,7 @@ type Sender interface {
 	IdentityIn(ctx context.Context, req *web.Request, account string) (*Identity, error)
 }
 
-// IdentityIn implements [Sender] for one whose names are the same in all accounts.
+// IdentityIn implements [Sender]. It returns who itself, because an Identity has the same names in all accounts.
 func (who *Identity) IdentityIn(context.Context, *web.Request, string) (*Identity, error) {
 	return who, nil
 }
@@ -66,7 +66,9 @@ func ConfiguredUser(name, account string, aliases []string, displayName string) 
 	return who
 }
 
-// MayUse reports whether a target is within the sender's Buckets. The auth filter decides about the account itself.
+// MayUse reports whether a target is within the buckets to which the sender is limited, if it is limited. A bucket's
+// versions and parts containers count as the bucket. For a target that is an account, MayUse reports true and leaves
+// the decision to the auth filter.
 func (who *Identity) MayUse(on effect.Target) bool {
 	if who.Buckets == nil || on.Bucket == "" {
 		return true

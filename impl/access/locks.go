@@ -14,7 +14,9 @@ import (
 // The proxy app protects locked versions and their parts from every caller. Only S3 operations also
 // apply a bucket's default retention and keep its versioning enabled, so the Swift API cannot change such a bucket.
 
-// Locked implements [Facts].
+// Locked implements [Facts]. It reports false for the sub-requests of an S3 operation, since those respect Object Lock.
+// For other requests it first looks for [LocksKey] on the account. That spares accounts without Object Lock the lookups
+// that need a majority of the replicas.
 func (l *lookUp) Locked(on effect.Target) (bool, error) {
 	if l.signature != nil {
 		return false, nil
@@ -31,8 +33,9 @@ func (l *lookUp) Locked(on effect.Target) (bool, error) {
 	return l.hasLock(on.Account, on.Bucket)
 }
 
-// showsLock reports whether the info of a bucket, which the request needs anyway, shows Object Lock. The account's
-// info can be a minute older, and lack the mark of its first such bucket.
+// showsLock serves accounts whose info lacks [LocksKey]. That info is cached and can be a minute old, so the account's
+// first bucket with Object Lock may exist already. showsLock reports whether the bucket's own info shows Object Lock,
+// which costs nothing, because the request needs that info anyway.
 func (l *lookUp) showsLock(on effect.Target) (bool, error) {
 	if on.Bucket == "" {
 		return false, nil

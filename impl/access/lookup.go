@@ -40,6 +40,8 @@ type lookUp struct {
 
 var _ Facts = (*lookUp)(nil)
 
+// decide identifies the sender of an attempt, stores the result in l.who, and returns the verdict. An attempt without a
+// sender is that of an Unidentified one.
 func (l *lookUp) decide(a Attempt) Verdict {
 	l.who = &Identity{}
 	if a.Sender != nil {
@@ -54,8 +56,11 @@ func (l *lookUp) decide(a Attempt) Verdict {
 	return Decide(l.who, a.Effects, l)
 }
 
-// decidePartOfManifest decides about reading a part for a manifest that the client may read.
+// decidePartOfManifest decides about a sub-request with which the slo filter reads a part of a multipart upload. If the
+// request has already been permitted to read the part's key, it may read the part too. Otherwise, as when the manifest
+// is that of another key, the part needs a decision of its own.
 func (l *lookUp) decidePartOfManifest(e effect.Effect) Verdict {
+	// The auth filter's refusal is final for a sender to whom policies can give no right.
 	mayPass := l.countsAllows() || !l.refused
 	if mayPass && l.req.Meta.Permit.Covers(e.On, false) {
 		return Verdict{Outcome: ByPolicy} // the parts of an object are its data
@@ -69,7 +74,7 @@ func (l *lookUp) decidePartOfManifest(e effect.Effect) Verdict {
 // ManifestSource is the Source of the sub-requests with which the slo filter reads the segments of a manifest.
 const ManifestSource = "SLO"
 
-// ACL implements [Facts].
+// ACL implements [Facts]. It reports what the auth filter has already decided.
 func (l *lookUp) ACL(string) (owner bool, refusal error) {
 	if l.refused {
 		return false, errRefused
@@ -82,11 +87,13 @@ func (l *lookUp) ObeysAllows() bool { return l.Gate.ObeysAllows }
 
 func (l *lookUp) countsAllows() bool { return decision{l.who, l}.countsAllows() }
 
-// Steps implements [Facts]. A download can have so many segments that each needs its own bound.
+// Steps implements [Facts]. It returns nil, so that each evaluation of a policy has its own limit on work. A download
+// can have so many segments that their decisions would exceed a shared one.
 func (l *lookUp) Steps() *atomic.Int64 { return nil }
 
-// Bucket implements [Facts]. Whatever a policy grants rests on a majority of the replicas. Without a policy, Swift's users keep
-// the availability that they have in Swift.
+// Bucket implements [Facts]. If a policy could give the sender a right, a majority of the replicas must confirm the
+// settings, because a stale replica may have an outdated policy. Otherwise the usual container info suffices, so that
+// Swift's users do not need a majority where they would not in Swift.
 func (l *lookUp) Bucket(on effect.Target) (Bucket, error) {
 	if on.Bucket == "" {
 		return Bucket{}, nil
@@ -106,7 +113,8 @@ func (l *lookUp) Bucket(on effect.Target) (Bucket, error) {
 	return bucket, nil
 }
 
-// Conditions implements [Facts].
+// Conditions implements [Facts]. It takes the values from the request, and looks up the object only if a policy asks
+// for its tags or version ID. A key that does not apply to the request has no values.
 func (l *lookUp) Conditions(e effect.Effect, action string) func(key string) ([]string, error) {
 	existing := sync.OnceValues(func() (tags.List, error) { return l.existingTags(e) })
 	requested := func() (tags.List, error) { return tags.Decode(chunks.Join(l.req.Header, objectlock.TagsPrefix)), nil }
@@ -137,9 +145,12 @@ func (l *lookUp) Conditions(e effect.Effect, action string) func(key string) ([]
 	}
 }
 
-// isOneObject reports whether a target is one that has tags and a version ID.
+// isOneObject reports whether a target is specific enough to have tags and a version ID: it stands neither for all keys
+// with a prefix, nor for any version of a key.
 func isOneObject(on effect.Target) bool { return !on.Prefix && on.Version != effect.AnyVersion }
 
+// existingTags returns the tags of the object that an effect is about, for the condition key s3:ExistingObjectTag. The
+// error is accesspolicy.ErrUnknown if the effect can concern several objects.
 func (l *lookUp) existingTags(e effect.Effect) (tags.List, error) {
 	if !isOneObject(e.On) {
 		return nil, accesspolicy.ErrUnknown
@@ -151,6 +162,8 @@ func (l *lookUp) existingTags(e effect.Effect) (tags.List, error) {
 		return nil, err
 	}
 	stored := chunks.Join(h, objectlock.TagsPrefix)
+	// The read itself may find another object than this HEAD did, after an overwrite or on a stale replica. It is
+	// permitted only if that object has the same tags, or is a symlink.
 	if e.Kind == effect.Read {
 		l.req.Meta.Permit.Expect(e.On, func(found http.Header) bool {
 			return found.Get("X-Object-Sysmeta-Symlink-Target") != "" || chunks.Join(found, objectlock.TagsPrefix) == stored
@@ -159,6 +172,8 @@ func (l *lookUp) existingTags(e effect.Effect) (tags.List, error) {
 	return tags.Decode(stored), nil
 }
 
+// versionIDs returns the values of the condition key s3:VersionId, which only actions on versions have; see
+// [VersionIDs].
 func (l *lookUp) versionIDs(on effect.Target, action string) ([]string, error) {
 	switch {
 	case !strings.Contains(action, "ObjectVersion"):
@@ -184,6 +199,7 @@ func (l *lookUp) head(on effect.Target, query url.Values, majority bool) (http.H
 	if majority {
 		info.RequireMajority(r)
 	}
+	// The HEAD gets its own Meta, so that it has S3's view of versions without changing that of the client's request.
 	m := r.Meta
 	m.Mu.Lock()
 	r.Meta = &web.Meta{

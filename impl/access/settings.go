@@ -59,8 +59,9 @@ type Settings struct {
 	policies parsecache.Cache[accesspolicy.Policy]
 }
 
-// Of returns the settings in the info of a bucket. A policy that cannot be parsed denies everything, since it is unknown what it was meant to deny.
-// While an import has closed the bucket, its policy allows nothing, because that would reveal half a bucket.
+// Of returns the access settings of the bucket name, given its container info. A policy that cannot be parsed denies
+// everything, since it is unknown what it was meant to deny. While an import is filling the bucket, only the policy's
+// Deny statements apply, because an Allow would reveal a half-copied bucket.
 func (s *Settings) Of(name string, have *info.ContainerInfo, log *slog.Logger) Bucket {
 	b := Bucket{Versioned: have.VersionsContainer() != "" || have.Sysmeta["versions-enabled"] != "", Archived: have.HasArchive()}
 	stored := chunks.JoinSysmeta(have.Sysmeta, PolicyKey)
@@ -90,8 +91,12 @@ func (s *Settings) Of(name string, have *info.ContainerInfo, log *slog.Logger) B
 	return b
 }
 
-// IsImporter reports whether a request that names a source belongs to the import that has closed a bucket. The bucket's policy does not
-// bind it, or it could deny the import its end. Others who name the source stay bound, unless they could remove the policy.
+// IsImporter reports whether a request belongs to the import that is filling a bucket (see package imports). source is
+// the import source that the request names, and owner whether the sender owns the account.
+//
+// Callers exempt such a request from the bucket's policy, which could otherwise keep the import from finishing. Naming
+// the right source is therefore not enough. The sender must have begun the import, or be someone who could remove the
+// policy anyway: root, or an owner in tempauth or Keystone.
 func IsImporter(bucket *info.ContainerInfo, source string, who *Identity, owner bool) bool {
 	switch {
 	case source == "" || source != bucket.Sysmeta[imports.ClosedKey]:

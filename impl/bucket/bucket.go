@@ -62,6 +62,7 @@ func newFilter(next web.Handler, sw *config.Swift, clock host.Clock) *filter {
 	}
 }
 
+// clockOf returns the clock of env's host, or nil if env has no host.
 func clockOf(env *middleware.Env) host.Clock {
 	if env.Host == nil {
 		return nil
@@ -72,7 +73,7 @@ func clockOf(env *middleware.Env) host.Clock {
 // withoutVersioning is the layer inside the fence in a pipeline without object versioning.
 type withoutVersioning struct{ *filter }
 
-// Serve orders the changes of settings, and passes other requests on.
+// Serve passes a request with [SettingsHeader] to writeSettings, and all others to the rest of the pipeline.
 func (f withoutVersioning) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if req.Header[SettingsHeader] == nil {
 		return f.next.Serve(ctx, req)

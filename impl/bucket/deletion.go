@@ -22,6 +22,9 @@ const (
 )
 
 // deleteContainer deletes an eventually consistent container and its versions container, both of which must be empty.
+//
+// The two DELETEs are not atomic. If the versions container is gone but the client's container remains, deleteContainer
+// creates the versions container again, so that versioned writes keep working.
 func (f withVersioning) deleteContainer(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	containerInfo := f.versions.Settings(ctx, req, path)
 	name := containerInfo.VersionsContainer()
@@ -59,10 +62,14 @@ func (f withVersioning) deleteContainer(ctx context.Context, req *web.Request, p
 		resp = web.NewResponse(http.StatusServiceUnavailable)
 	}
 	gone := resp.OK() || resp.Status == http.StatusNotFound || resp.Status >= 500 && f.versions.BucketDeleted(ctx, req, path)
-	if gone || resp.Header.Get(merge.DeletionPending) != "" { // new versions must not follow a deletion that can still take effect
+	// While a failed DELETE can still take effect, the versions container must stay deleted. Otherwise clients could
+	// write versions, which would then belong to a deleted container.
+	if gone || resp.Header.Get(merge.DeletionPending) != "" {
 		return resp
 	}
-	if !deleted.OK() { // nor that of an earlier request
+	// If this request did not delete the versions container, an earlier one may have. That request's DELETE of the
+	// client's container may still be pending, and must be canceled for the same reason.
+	if !deleted.OK() {
 		if errResp := f.cancelPendingDeletion(ctx, req, containerInfo, path); errResp != nil {
 			errResp.Discard()
 			resp.Discard()
@@ -91,8 +98,8 @@ func (f *filter) unusedVersionsContainer(ctx context.Context, req *web.Request, 
 	return name
 }
 
-// requireEmpty returns nil if a majority lists no object in the container, and an error
-// response otherwise.
+// requireEmpty returns nil if a majority of the replicas lists no object in the container. Otherwise it returns a 409
+// with the text conflict, or a 503 if the listing has failed.
 func (f *filter) requireEmpty(ctx context.Context, req *web.Request, path swift.Path, conflict string) *web.Response {
 	switch entries, err := f.firstRows(ctx, req, path, 1); {
 	case err != nil:
@@ -103,7 +110,8 @@ func (f *filter) requireEmpty(ctx context.Context, req *web.Request, path swift.
 	return nil
 }
 
-// firstRows returns the first objects that a majority lists. A missing container has none.
+// firstRows returns the first limit objects of a container, from a listing that a majority of its replicas has
+// answered. A missing container has none.
 func (f *filter) firstRows(ctx context.Context, req *web.Request, path swift.Path, limit int) ([]listing.Entry, error) {
 	list := f.mover.Request(req, http.MethodGet, "v1", path)
 	list.SetQuery(url.Values{"format": {"json"}, "limit": {strconv.Itoa(limit)}})

@@ -39,6 +39,7 @@ const (
 	bucketUnknown
 )
 
+// stateOfBucket returns what the result of a container lookup shows about the bucket's deletion.
 func stateOfBucket(b *info.ContainerInfo) bucketState {
 	committed, _ := swift.ParseTimestamp(b.Sysmeta[merge.CommittedDeletionKey]) // zero if there has been none
 	switch {
@@ -46,9 +47,12 @@ func stateOfBucket(b *info.ContainerInfo) bucketState {
 		return bucketUnknown
 	case !b.OK():
 		return bucketMissing
+	// The container exists, although the committed DELETE is later than its last PUT.
 	case committed == b.DeleteTimestamp && committed.After(b.PutTimestamp):
 		return bucketRemnant
-	case committed.After(b.DeleteTimestamp): // replication removes the fence before it merges the timestamps
+	// Replication merges metadata before timestamps. A replica can thus have lost the fence to a committed deletion,
+	// and still lack its delete timestamp.
+	case committed.After(b.DeleteTimestamp):
 		return bucketFenced
 	case b.Sysmeta[fenceKey] != "":
 		return bucketFenced
@@ -56,6 +60,8 @@ func stateOfBucket(b *info.ContainerInfo) bucketState {
 	return bucketOpen
 }
 
+// unsettled reports whether a deletion has begun, and must be finished or canceled before a write; see
+// bucketWriter.settle.
 func (s bucketState) unsettled() bool { return s == bucketFenced || s == bucketRemnant }
 
 // fence is the outermost layer of the filter. It deletes strongly consistent buckets, and passes other requests to inner.
@@ -64,7 +70,9 @@ type fence struct {
 	inner web.Handler
 }
 
-// Serve implements web.Handler.
+// Serve routes a request to the guard for its kind. It passes on unguarded all requests in a cluster without a strong
+// policy, lookups of container or account info, the DELETEs of a deletion that has committed, and requests for
+// accounts. Containers with reserved names, such as versions containers, have no fence.
 func (f fence) Serve(ctx context.Context, req *web.Request) *web.Response {
 	if !f.policies.HasStrong() || info.IsLookup(req) || req.Header[merge.CommittedDeletion] != nil {
 		return f.inner.Serve(ctx, req)
@@ -88,7 +96,8 @@ func (f fence) Serve(ctx context.Context, req *web.Request) *web.Response {
 	return f.inner.Serve(ctx, req)
 }
 
-// hideRemnant serves a read of a bucket.
+// hideRemnant serves a read of a bucket. If the response shows a remnant (see bucketRemnant), it sweeps the bucket and
+// repeats the read, so that the client does not see a deleted bucket come back.
 func (f fence) hideRemnant(ctx context.Context, req *web.Request, bucket swift.Path) *web.Response {
 	resp := f.inner.Serve(ctx, req)
 	if resp.Header[merge.CommittedDeletionSysmeta] == nil || stateOfBucket(info.ContainerOf(resp)) != bucketRemnant {
@@ -102,10 +111,13 @@ func (f fence) hideRemnant(ctx context.Context, req *web.Request, bucket swift.P
 	return f.inner.Serve(ctx, req)
 }
 
-// guardSettings serves a container PUT or POST once an earlier deletion has ended.
+// guardSettings serves a container PUT or POST. In a strong policy, it first finishes or cancels a deletion of the
+// bucket that is under way or was interrupted. It refuses the request while an import has closed the bucket.
 func (f fence) guardSettings(ctx context.Context, req *web.Request, bucket swift.Path) *web.Response {
 	w, now := f.bucketWriter(req, bucket), info.Latest(ctx, f.next, req, bucket)
 	state := stateOfBucket(now)
+	// A bucket of this name has been deleted before, and the request creates it again or sets its versioning. The
+	// versions container may be a remnant of the old bucket, and must be swept before the new bucket uses it.
 	adoptsVersions := !now.DeleteTimestamp.IsZero() && (state == bucketMissing || req.Header[versioned.EnabledHeader] != nil)
 	if state == bucketUnknown && changesSettings(req) { // any other PUT outranks an earlier deletion, and may have to create the account
 		return web.NewResponse(http.StatusServiceUnavailable)
@@ -126,7 +138,9 @@ func (f fence) guardSettings(ctx context.Context, req *web.Request, bucket swift
 	return f.inner.Serve(ctx, req)
 }
 
-// changesSettings reports whether a container PUT or POST is meant to change a container that may exist.
+// changesSettings reports whether a container PUT or POST may change the settings of an existing container, as opposed
+// to only creating one. That is true of every POST, and of a PUT of the Swift API that sets or removes metadata or
+// ACLs.
 func changesSettings(req *web.Request) bool {
 	if req.Method == http.MethodPost {
 		return true
@@ -139,11 +153,14 @@ func changesSettings(req *web.Request) bool {
 	return false
 }
 
-// guardObject serves a request for an object.
+// guardObject serves a request for an object. A write that can make the bucket non-empty must first pass admit. In a
+// strong policy, whileExists then checks the bucket again before the write is acknowledged. A DELETE needs that second
+// check only in a versioned bucket, where it adds a delete marker.
 func (f fence) guardObject(ctx context.Context, req *web.Request, bucket swift.Path) *web.Response {
 	if !mayAddRow(req) {
 		return f.inner.Serve(ctx, req)
 	}
+	// An S3 upload to a parts container must also be admitted by the bucket that the parts belong to.
 	if owner, role := objectlock.BucketOf(bucket.Container); role == objectlock.Parts && req.Method == http.MethodPut && req.Meta.StrictContainers {
 		if _, errResp := f.admit(ctx, req, swift.Path{Account: bucket.Account, Container: owner}); errResp != nil {
 			return errResp
@@ -159,7 +176,9 @@ func (f fence) guardObject(ctx context.Context, req *web.Request, bucket swift.P
 	}
 }
 
-// admit returns the settings with which a write begins. It first ends a deletion that they show, unless the client may not write.
+// admit looks up a bucket before an object write, and returns either its settings or the response that refuses the
+// write. If the settings show a deletion in progress, admit first finishes or cancels it. It does not do so for a
+// client that may not write, who must not be able to cancel a deletion; a later layer refuses that client.
 func (f fence) admit(ctx context.Context, req *web.Request, bucket swift.Path) (*info.ContainerInfo, *web.Response) {
 	begun := info.Container(ctx, f.next, req, bucket.Account, bucket.Container)
 	switch state := stateOfBucket(begun); {
@@ -177,13 +196,15 @@ func (f fence) admit(ctx context.Context, req *web.Request, bucket swift.Path) (
 	return begun, nil
 }
 
-// isReplaced reports whether a request has been checked against the settings first of a strong bucket that has been deleted
-// since. Those of the next, such as its Object Lock, may differ.
+// isReplaced reports whether a strongly consistent bucket has been deleted between two lookups of one request. first is
+// the result of the first lookup, or nil if there was only one, and now is that of the latest. Earlier filters have
+// checked the request against first, but the settings of the new bucket, such as its Object Lock, may differ.
 func isReplaced(req *web.Request, first, now *info.ContainerInfo) bool {
 	return first != nil && info.Strong(req, first) && stateOfBucket(first) != bucketRemnant && now.DeleteTimestamp.After(first.DeleteTimestamp)
 }
 
-// refusal returns the response to a write that has stored nothing.
+// refusal returns the response to a write for which confirm has failed before anything was stored. If the bucket has
+// been deleted, it clears the cached container info and returns 404. Otherwise it returns 503.
 func (w *bucketWriter) refusal(ctx context.Context, err error) *web.Response {
 	if !errors.Is(err, errBucketDeleted) {
 		return w.unavailable(err)
@@ -208,8 +229,12 @@ func (f fence) mayWrite(ctx context.Context, req *web.Request) bool {
 	return denial == nil
 }
 
-// whileExists serves a write, and acknowledges it only if no deletion of its bucket can overlook it. It also checks the bucket
-// before the end of the body, so that a slow upload stores nothing in a later bucket of the name.
+// whileExists serves an object write to a strongly consistent bucket, whose settings were begun when the write was
+// admitted. It acknowledges the write only if confirm succeeds afterwards, because any deletion of the bucket will then
+// list the write's row. Otherwise it responds with 503, and deletes the object again if the bucket is gone.
+//
+// It also calls confirm before it passes on the last bytes of the body, so that a slow upload stores nothing in a later
+// bucket of the same name.
 func (f fence) whileExists(ctx context.Context, w *bucketWriter, begun *info.ContainerInfo) *web.Response {
 	req := w.req
 	_, key, _ := req.Swift()
@@ -223,6 +248,8 @@ func (f fence) whileExists(ctx context.Context, w *bucketWriter, begun *info.Con
 		resp.Discard()
 		return w.refusal(ctx, body.Err)
 	}
+	// A 4xx means that nothing was stored, except that a DELETE with a version ID in its response has added a delete
+	// marker.
 	if leavesMarker := req.Method == http.MethodDelete && resp.Header[versioned.IDHeader] != nil; resp.Status/100 == 4 && !leavesMarker {
 		return resp
 	}
@@ -238,7 +265,9 @@ func (f fence) whileExists(ctx context.Context, w *bucketWriter, begun *info.Con
 	return w.unavailable(err)
 }
 
-// undo deletes what a write has stored in a deleted bucket. No listing may show it, and the next bucket of the name would have it.
+// undo deletes the object that a write has stored in a bucket that was deleted meanwhile. sweep finds objects by their
+// rows, and would miss this one if no listing shows it. The object would then appear in the next bucket of the same
+// name.
 func (w *bucketWriter) undo(ctx context.Context, key swift.Path, begun *info.ContainerInfo) error {
 	head := w.ownRequest(http.MethodHead, key)
 	head.RawQuery = "symlink=get"
@@ -260,7 +289,10 @@ var (
 	errReplaced      = errors.New("the bucket has been deleted and created again")
 )
 
-// confirm returns nil if the bucket is still the one with the settings begun, and any deletion of it has yet to list it.
+// confirm reads the bucket's latest settings, and compares them with begun, those with which a write began. It first
+// finishes or cancels any deletion in progress. It returns nil if the bucket is still the same one; a deletion must
+// then list the bucket anew, and will see every row that a quorum has now. It returns errBucketDeleted if the bucket is
+// gone, and errReplaced if another has taken its name.
 func (w *bucketWriter) confirm(ctx context.Context, begun *info.ContainerInfo) error {
 	now, err := w.settle(ctx, info.Latest(ctx, w.next, w.req, w.path))
 	switch state := stateOfBucket(now); {
@@ -276,8 +308,9 @@ func (w *bucketWriter) confirm(ctx context.Context, begun *info.ContainerInfo) e
 	return nil
 }
 
-// settle ends the deletion that the settings seen show, if any, and returns the settings after that. It finishes
-// a deletion that has committed. Otherwise it commits the removal of the fence, so that the deletion must begin again.
+// settle ends the deletion that is in progress according to the settings seen, if there is one. If the deletion has
+// committed, settle finishes it. Otherwise it commits the removal of the fence, so that the deletion must begin again.
+// It returns the settings that it has read last, which may still show the fence that it has removed.
 func (w *bucketWriter) settle(ctx context.Context, seen *info.ContainerInfo) (*info.ContainerInfo, error) {
 	if !stateOfBucket(seen).unsettled() {
 		return seen, nil
@@ -293,7 +326,8 @@ func (w *bucketWriter) settle(ctx context.Context, seen *info.ContainerInfo) (*i
 	return last, err
 }
 
-// unfence returns the effect that removes the fence, if the bucket has one.
+// unfence returns the effect that removes the fence, if the settings now show one. It changes nothing itself: its POST
+// is a dry run, which supplies the timestamp for the effect.
 func (w *bucketWriter) unfence(ctx context.Context, now *info.ContainerInfo) ([]decision.Effect, error) {
 	if stateOfBucket(now) != bucketFenced {
 		return nil, nil
@@ -308,7 +342,8 @@ func (w *bucketWriter) unfence(ctx context.Context, now *info.ContainerInfo) ([]
 	return []decision.Effect{{Action: decision.Unfence, Method: http.MethodPost, At: at, Header: decision.Header(fenceHeader(""))}}, nil
 }
 
-// fenceHeader returns the header of the POST that sets or removes the fence. A full cluster can still delete a bucket.
+// fenceHeader returns the header of the POST that sets the fence or, if value is empty, removes it. The POST may use
+// the devices' reserved space, so that a bucket can be deleted in a full cluster.
 func fenceHeader(value string) http.Header {
 	return http.Header{fenceSysmeta: {value}, swift.BackendUseReserve: {swift.WholeReserve}}
 }

@@ -14,11 +14,14 @@ import (
 
 // This file keeps the bucket of an import closed; see package imports. It is closed from its creation, so no write can have begun before.
 
+// isFromDaemon reports whether a request comes from a daemon's internal client, whose requests have no remote address.
 func isFromDaemon(req *web.Request) bool { return req.RemoteAddr == "" }
 
+// isInternal reports whether a path is in one of the cluster's own accounts, whose names begin with a dot.
 func isInternal(p swift.Path) bool { return strings.HasPrefix(p.Account, info.AutoCreatePrefix) }
 
-// guardImport returns the refusal of a request for an object, or nil.
+// guardImport returns the response that refuses an object write because of an import, or nil. While "apus import" fills
+// a bucket, the bucket is closed: only the import may write to it. Once the bucket is open, the import no longer may.
 func (f fence) guardImport(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	writes := req.Method == http.MethodPut || req.Method == http.MethodPost || req.Method == http.MethodDelete || versioning.IsRewrite(req)
 	switch _, role := objectlock.BucketOf(path.Container); {
@@ -34,7 +37,8 @@ func (f fence) guardImport(ctx context.Context, req *web.Request, path swift.Pat
 	return deniedOr(f.mover.AuthorizeWrite(ctx, req), refusal)
 }
 
-// guardImportedSettings returns the refusal of a container PUT or POST, or nil. A daemon only finishes a committed one.
+// guardImportedSettings is guardImport for a container PUT or POST. Daemons are exempt, because they only finish
+// changes that have already committed.
 func guardImportedSettings(ctx context.Context, req *web.Request, path swift.Path, bucket *info.ContainerInfo) *web.Response {
 	if _, role := objectlock.BucketOf(path.Container); role == objectlock.Parts || isInternal(path) || isFromDaemon(req) {
 		return nil
@@ -44,7 +48,8 @@ func guardImportedSettings(ctx context.Context, req *web.Request, path swift.Pat
 	return nil
 }
 
-// deniedOr returns denial unless that is nil. Only a client that may write learns of an import.
+// deniedOr returns denial, the result of authorization, or refusal if that is nil. Thus only a client that may write to
+// the bucket learns that it is being imported.
 func deniedOr(denial, refusal *web.Response) *web.Response {
 	if denial == nil {
 		return refusal

@@ -18,8 +18,9 @@ import (
 	"apus/impl/web"
 )
 
-// confirmVersionsContainer is the last step of enabling versioning. If a bucket of this name has been deleted since
-// the first step, the next bucket has got the setting, but the versions container has gone with the deleted one.
+// confirmVersionsContainer is the last step of enabling versioning in a strong policy. It creates the versions
+// container again if that is missing. This happens if the bucket is deleted and created again during the request: the
+// deletion removes the new versions container, and the new bucket gets the setting that refers to it.
 func (w *bucketWriter) confirmVersionsContainer(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
 	now, err := w.refresh(ctx, w.path)
@@ -29,12 +30,15 @@ func (w *bucketWriter) confirmVersionsContainer(ctx context.Context) error {
 	return w.restoreVersionsContainer(ctx, now)
 }
 
-// SettingsHeader marks a container PUT or POST that a filter has derived from some settings, or that changes them. Its values are
-// their info.ContainerInfo.Digest, and the prefixes for that. In a strong policy such a write commits in the bucket's record.
-// It gets 409, with this header, if the settings have changed.
+// SettingsHeader marks a container PUT or POST that is valid only while certain settings are as its sender has read
+// them. The first value is the info.ContainerInfo.Digest of those settings. The others are the sysmeta prefixes that
+// the digest covers. In a strong policy such a write commits in the bucket's record. It gets 409, with this header, if
+// the settings have changed.
 const SettingsHeader = "X-Backend-Depends-On-Settings"
 
-// writeSettings passes a container PUT or POST on, or commits it if it has SettingsHeader.
+// writeSettings serves a container PUT or POST. If the request has [SettingsHeader] and the bucket is strongly
+// consistent, the write commits in the bucket's record, provided that the settings it depends on are unchanged. Any
+// other request is passed on. The header is removed from req in either case.
 func (f *filter) writeSettings(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	basis := req.Header[SettingsHeader]
 	if delete(req.Header, SettingsHeader); basis == nil {
@@ -80,6 +84,7 @@ type reply struct {
 	body   []byte
 }
 
+// consume reads a response into memory, so that it can be kept and returned to the client later.
 func consume(resp *web.Response) *reply {
 	const maxBody = 1 << 20
 	body, _ := resp.ReadAll(maxBody) // the text is optional
@@ -90,7 +95,9 @@ func (r *reply) response() *web.Response {
 	return &web.Response{Status: r.status, Header: r.header, Body: web.Slice(r.body), ContentLength: int64(len(r.body))}
 }
 
-// bucketWriter applies the effects in the record of a bucket.
+// bucketWriter changes one bucket on behalf of one request. It commits changes of settings and deletions in the
+// bucket's record (see package record), and applies their effects, including those that other requests have left
+// unfinished.
 type bucketWriter struct {
 	*filter
 	req    *web.Request
@@ -106,6 +113,7 @@ type bucketWriter struct {
 	revived bool
 }
 
+// bucketWriter returns a writer that acts on a bucket on behalf of req.
 func (f *filter) bucketWriter(req *web.Request, bucket swift.Path) *bucketWriter {
 	hidden, _ := versioned.Container(bucket.Container)
 	return &bucketWriter{filter: f, req: req, path: bucket, hidden: hidden}
@@ -133,13 +141,15 @@ func lookupError(p swift.Path, failed *info.ContainerInfo) error {
 	return &rows.StatusError{Method: http.MethodHead, Path: p.String(), Status: failed.Status}
 }
 
-// unavailable returns the response to a request that may or may not have taken effect.
+// unavailable logs err and returns 503, the response to a request that may or may not have taken effect.
 func (w *bucketWriter) unavailable(err error) *web.Response {
 	w.req.Meta.Log.Warn("cannot confirm or change the state of a bucket", "path", w.path.String(), "txn", w.req.Meta.TxnID, "err", err)
 	return web.NewResponse(http.StatusServiceUnavailable)
 }
 
-// decide returns the effect of the client's request, or the response that refuses it.
+// decide turns the client's container PUT or POST into the effect to commit, or returns the response that refuses it.
+// basis holds the values of [SettingsHeader], and the response is 409 if the settings no longer match them. A dry run
+// lets the proxy app authorize and validate the request, and supplies the effect's timestamp.
 func (w *bucketWriter) decide(ctx context.Context, basis []string) ([]decision.Effect, *web.Response) {
 	now := info.RefreshContainer(ctx, w.next, w.req, w.path.Account, w.path.Container)
 	if now.Status >= http.StatusInternalServerError {
@@ -163,10 +173,13 @@ func (w *bucketWriter) decide(ctx context.Context, basis []string) ([]decision.E
 	return []decision.Effect{{Action: decision.Settings, Method: check.Method, At: at, Header: decision.Header(h)}}, nil
 }
 
-// Applied implements record.Applier. A finished change is retired at once, so any other is applied again.
+// Applied implements record.Applier. It always reports false: a request deletes the record as soon as it has applied
+// its change, so an effect that is still in a record is probably unfinished, and applying it twice is harmless.
 func (w *bucketWriter) Applied(context.Context, decision.Effect) (bool, error) { return false, nil }
 
-// Apply implements record.Applier.
+// Apply implements record.Applier. It sends the container request that a committed effect stands for, with the effect's
+// timestamp. For a PUT or POST it keeps the response in w.last. A 4xx makes the effect void, which means that it is
+// dropped instead of being retried.
 func (w *bucketWriter) Apply(ctx context.Context, e decision.Effect) error {
 	if e.DeletesContainer() {
 		return w.applyDeletion(ctx, e)

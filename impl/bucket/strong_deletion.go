@@ -19,7 +19,8 @@ import (
 	"apus/impl/web"
 )
 
-// deleteBucket serves a container DELETE in a cluster that has a strong policy.
+// deleteBucket serves a container DELETE in a cluster that has a strong policy. It deletes a strongly consistent bucket
+// by a commit in the bucket's record, as the package comment describes, and passes the DELETE of any other to f.inner.
 func (f fence) deleteBucket(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	if denial := authorizeContainerWrite(ctx, req); denial != nil {
 		return denial
@@ -29,10 +30,13 @@ func (f fence) deleteBucket(ctx context.Context, req *web.Request, path swift.Pa
 	if err != nil {
 		return w.unavailable(err)
 	} else if !info.Strong(req, bucket) {
+		// The bucket may be created in a strong policy before this DELETE arrives, which must then fail.
 		req.Header.Set(merge.UnlessStrong, "true")
 		return f.inner.Serve(ctx, req)
 	}
-	if name := bucket.VersionsContainer(); name != "" { // versions in an eventual policy have no guarantee to keep
+	// If the versions container is eventually consistent, there is no guarantee for the versions that the protocol
+	// could keep, so the bucket is deleted in the ordinary way.
+	if name := bucket.VersionsContainer(); name != "" {
 		if versions := info.Container(ctx, f.next, req, path.Account, name); versions.OK() && !info.Strong(req, versions) {
 			return f.inner.Serve(ctx, req)
 		}
@@ -46,6 +50,7 @@ func (f fence) deleteBucket(ctx context.Context, req *web.Request, path swift.Pa
 		if outcome.status != http.StatusConflict {
 			return nil, nil
 		}
+		// The bucket is not empty, so it stays. Remove the fence, if one has been set.
 		return w.unfence(ctx, info.Container(ctx, f.next, req, path.Account, path.Container))
 	})
 	if err == nil && w.revived && outcome.status == http.StatusNoContent {
@@ -57,7 +62,11 @@ func (f fence) deleteBucket(ctx context.Context, req *web.Request, path swift.Pa
 	return outcome.response()
 }
 
-// commit commits in the record of the bucket. decide gets its current settings, which are never those of a remnant.
+// commit runs a transaction on the bucket's record in the given storage policy: it calls decide, commits the effects
+// that decide returns, and applies them. decide is called again if another request commits first.
+//
+// decide gets the bucket's current settings. If the bucket is a remnant (see bucketRemnant), commit empties it first,
+// so decide never sees one. Reservations that an attempt has made and not used are released.
 func (w *bucketWriter) commit(ctx context.Context, policy int, decide func(context.Context, *info.ContainerInfo) ([]decision.Effect, error)) error {
 	ctx = context.WithoutCancel(ctx)
 	defer w.keys.Acquire(ctx, w.path.String())()
@@ -85,12 +94,15 @@ func (w *bucketWriter) commit(ctx context.Context, policy int, decide func(conte
 	return err
 }
 
-// prepareDeletion fences the bucket, and then checks that it is empty. If the response is 204, w.reserved has the effects that delete it.
+// prepareDeletion sets the fence on the bucket, whose settings are now, and then checks that the bucket and its
+// versions container are empty. It deletes nothing. If the response is 204, w.reserved has the effects that delete
+// them. Any other response is the client's.
 func (w *bucketWriter) prepareDeletion(ctx context.Context, now *info.ContainerInfo) *web.Response {
 	if !now.OK() {
 		return web.NewResponse(http.StatusNotFound)
 	}
-	// The first listings spare a bucket in use the fence, and give stale replicas the tombstones that they have missed.
+	// The listings before the fence are not needed for safety. They refuse a bucket that is in use without fencing it,
+	// and give stale replicas the tombstones that they have missed.
 	if now.VersionsContainer() != "" {
 		if errResp := w.requireEmpty(ctx, w.req, w.versionsPath(), hasVersions); errResp != nil {
 			return errResp
@@ -119,8 +131,11 @@ func (w *bucketWriter) prepareDeletion(ctx context.Context, now *info.ContainerI
 	return w.reserve(ctx, &check, decision.DeleteBucket)
 }
 
-// reserveVersions adds the deletion of the versions container. A failed attempt to enable versioning can have left one that the
-// bucket does not refer to, whose contents do not count.
+// reserveVersions adds the deletion of the versions container to w.reserved, if that container exists and is empty. It
+// returns nil if the bucket's deletion can proceed, and otherwise the client's response.
+//
+// A failed attempt to enable versioning can leave a versions container that the bucket does not refer to. Objects in
+// such a container do not prevent the bucket's deletion.
 func (w *bucketWriter) reserveVersions(ctx context.Context) *web.Response {
 	versions, err := w.sweep(ctx, w.versionsPath())
 	if err != nil {
@@ -140,7 +155,9 @@ func (w *bucketWriter) reserveVersions(ctx context.Context) *web.Response {
 	return web.HTML(http.StatusConflict, hasVersions)
 }
 
-// reserve makes a dry run of a container's DELETE, which lists it. If that succeeds, it adds the effect to w.reserved.
+// reserve sends check, a container DELETE, as a dry run. The proxy app then verifies that the container is empty, and
+// reserves it for the deletion (see package merge). On success, reserve appends the effect that deletes the container
+// to w.reserved, with the timestamp and the reservation's token from the response.
 func (w *bucketWriter) reserve(ctx context.Context, check *web.Request, action decision.Action) *web.Response {
 	check.Header.Set(swift.BackendDryRun, "true")
 	resp := w.next.Serve(ctx, check)
@@ -154,14 +171,16 @@ func (w *bucketWriter) reserve(ctx context.Context, check *web.Request, action d
 	}
 	assert.That(len(w.reserved) == 0 || w.reserved[len(w.reserved)-1].Action == decision.DeleteVersions && action == decision.DeleteBucket,
 		"a deletion removes the versions container at most once, and before the bucket", action)
-	// An earlier release sends the method of any effect to the bucket.
+	// The method is a harmless HEAD, because a proxy of an earlier release does not know these actions, and would send
+	// the effect's method to the bucket.
 	w.reserved = append(w.reserved, decision.Effect{
 		Action: action, Method: http.MethodHead, At: at, Header: decision.Header{merge.Release: resp.Header[merge.Release]},
 	})
 	return resp
 }
 
-// release ends the reservations of a deletion that has not been applied.
+// release ends the reservations that reserve has made for deletions that have not been applied, and empties w.reserved.
+// It ignores failures, because reservations also expire.
 func (w *bucketWriter) release(ctx context.Context) {
 	for _, e := range w.reserved {
 		req := w.ownRequest(http.MethodDelete, w.deletedBy(e))
@@ -175,6 +194,7 @@ func (w *bucketWriter) versionsPath() swift.Path {
 	return swift.Path{Account: w.path.Account, Container: w.hidden}
 }
 
+// deletedBy returns the container that the effect e deletes: the bucket, or its versions container.
 func (w *bucketWriter) deletedBy(e decision.Effect) swift.Path {
 	if e.Action == decision.DeleteVersions {
 		return w.versionsPath()
@@ -182,9 +202,13 @@ func (w *bucketWriter) deletedBy(e decision.Effect) swift.Path {
 	return w.path
 }
 
-// applyDeletion applies an effect that deletes a container. It is never void, because some replica may have it.
+// applyDeletion applies a committed effect that deletes a container. It succeeds once a quorum has the deletion. It
+// never returns record.ErrVoid, which would drop the effect, because some replica may already have stored the DELETE.
+//
+// It sets w.revived if the container had to be restored; see emptyRemnant.
 func (w *bucketWriter) applyDeletion(ctx context.Context, e decision.Effect) error {
 	p := w.deletedBy(e)
+	// If this request holds no reservation for e, it is finishing the deletion of another request.
 	if !slices.ContainsFunc(w.reserved, e.Equal) {
 		before, err := w.refresh(ctx, p)
 		if err != nil {
@@ -206,6 +230,7 @@ func (w *bucketWriter) applyDeletion(ctx context.Context, e decision.Effect) err
 	return nil
 }
 
+// sendDeletion sends the committed DELETE e to the container p. It has e's timestamp, and so can be repeated.
 func (w *bucketWriter) sendDeletion(ctx context.Context, p swift.Path, e decision.Effect) error {
 	req := w.ownRequest(http.MethodDelete, p)
 	maps.Copy(req.Header, http.Header(e.Header).Clone())
@@ -214,7 +239,8 @@ func (w *bucketWriter) sendDeletion(ctx context.Context, p swift.Path, e decisio
 	return w.send(ctx, req, http.StatusNotFound)
 }
 
-// sweep returns the current settings of a container. If that is a remnant, it first deletes its objects.
+// sweep returns the current settings of a container. If the container is a remnant, which is a deleted container that
+// late rows keep in existence, sweep first deletes their objects or restores the container; see emptyRemnant.
 func (w *bucketWriter) sweep(ctx context.Context, p swift.Path) (*info.ContainerInfo, error) {
 	const maxRounds = 4
 	for range maxRounds {
@@ -229,7 +255,10 @@ func (w *bucketWriter) sweep(ctx context.Context, p swift.Path) (*info.Container
 	return nil, fmt.Errorf("the deleted container %q still counts objects", p)
 }
 
-// maxOverlap returns how long after a deletion a write that has overlapped it may be dated. A later row suggests a proxy that ignores the fence.
+// maxOverlap returns how much later than a bucket's deletion an object may be dated, and still count as a write that
+// raced with the deletion and was not acknowledged. A later object suggests a proxy of an earlier release, which
+// ignores the fence and may have acknowledged it. Only the reservation holds such a proxy back, so there is no margin
+// if that may have expired.
 func (w *bucketWriter) maxOverlap() time.Duration {
 	if w.unreserved {
 		return 0
@@ -237,7 +266,9 @@ func (w *bucketWriter) maxOverlap() time.Duration {
 	return time.Minute
 }
 
-// emptyRemnant deletes the objects that a remnant lists.
+// emptyRemnant deletes the objects on the first page of a remnant's listing (see bucketRemnant), and then repeats the
+// container's DELETE. If any of them is dated more than maxOverlap after the deletion, it may have been acknowledged.
+// emptyRemnant then deletes nothing, and restores the container instead.
 func (w *bucketWriter) emptyRemnant(ctx context.Context, p swift.Path, remnant *info.ContainerInfo) error {
 	if err := assert.Check(stateOfBucket(remnant) == bucketRemnant, "only the objects of a deleted container are swept", p); err != nil {
 		return err
@@ -266,7 +297,8 @@ func (w *bucketWriter) emptyRemnant(ctx context.Context, p swift.Path, remnant *
 	return w.sendDeletion(ctx, p, decision.Effect{At: deleted}) // it updates the account
 }
 
-// erase deletes an object of a deleted container and its row, but no later write of its name.
+// erase deletes an object of a deleted container, and its row. written is the object's timestamp. The tombstone is
+// dated one tick later, so that it replaces this object but no later write of the same name.
 func (w *bucketWriter) erase(ctx context.Context, object swift.Path, policy int, written swift.Timestamp) error {
 	req := w.ownRequest(http.MethodDelete, object)
 	swift.SetPolicyIndex(req.Header, policy)
@@ -276,7 +308,8 @@ func (w *bucketWriter) erase(ctx context.Context, object swift.Path, policy int,
 	return w.send(ctx, req, http.StatusNotFound, http.StatusConflict)
 }
 
-// revive gives up the deletion of a container whose objects may have been acknowledged, and restores its settings.
+// revive cancels the committed deletion of a remnant, because some of its objects may have been acknowledged. The
+// container gets its settings back, and a new versions container if it refers to one that is gone.
 func (w *bucketWriter) revive(ctx context.Context, p swift.Path, remnant *info.ContainerInfo) error {
 	w.req.Meta.Log.Warn("restoring a deleted bucket, because it has newer objects", "path", p.String(), "txn", w.req.Meta.TxnID)
 	if err := w.restoreVersionsContainer(ctx, remnant); err != nil {

@@ -12,7 +12,9 @@ import (
 	"apus/impl/web"
 )
 
-// setEnabled turns versioning on or off.
+// setEnabled serves a container PUT or POST that enables or suspends versioning. It creates the versions container
+// before it changes the setting, so that the bucket does not refer to a missing one. If the change is then refused for
+// certain, it deletes the versions container that it has created.
 func (f *filter) setEnabled(ctx context.Context, req *web.Request, version string, path swift.Path) *web.Response {
 	if denial := authorizeContainerWrite(ctx, req); denial != nil {
 		return denial
@@ -73,8 +75,11 @@ func (f *filter) setEnabled(ctx context.Context, req *web.Request, version strin
 	return resp
 }
 
-// cancelPendingDeletion must precede the creation of a versions container for an existing S3 bucket or strongly consistent
-// container. A failed DELETE would otherwise take effect when that has no current objects, and hide its versions.
+// cancelPendingDeletion keeps an earlier DELETE of a container, which failed but reached some replicas, from taking
+// effect later. It returns nil on success, and acts only on S3 buckets and strongly consistent containers.
+//
+// It must precede the creation of a versions container for an existing bucket. The DELETE would otherwise take effect
+// as soon as the bucket has no current objects, and hide its versions.
 func (f *filter) cancelPendingDeletion(ctx context.Context, req *web.Request, containerInfo *info.ContainerInfo, path swift.Path) *web.Response {
 	if !req.Meta.StrictContainers && !(containerInfo.OK() && f.policies.IsStrong(containerInfo.PolicyIndex)) {
 		return nil
@@ -91,8 +96,12 @@ func (f *filter) cancelPendingDeletion(ctx context.Context, req *web.Request, co
 	return web.NewResponse(resp.Status)
 }
 
-// createVersionsContainer creates the versions container unless it exists, and reports whether it did. A strongly
-// consistent container does not adopt an eventually consistent one that an earlier container of its name has left behind.
+// createVersionsContainer creates the versions container hidden unless it exists, and reports whether it did.
+// containerInfo is that of the bucket.
+//
+// An earlier bucket of the same name may have left a versions container behind. A strongly consistent bucket must not
+// use one that is eventually consistent, so that one is deleted and created again. If it is not empty, the response is
+// 409.
 func (f *filter) createVersionsContainer(
 	ctx context.Context, req *web.Request, containerInfo *info.ContainerInfo, version string, hidden swift.Path,
 ) (created bool, errResp *web.Response) {
@@ -112,6 +121,7 @@ func (f *filter) createVersionsContainer(
 		} else if !resp.OK() && resp.Status != http.StatusConflict {
 			return false, web.HTML(http.StatusInternalServerError, "Error enabling object versioning")
 		}
+		// adopts means that the versions container existed already, and that the bucket is about to begin using it.
 		adopts := resp.Status != http.StatusCreated && containerInfo.VersionsContainer() == "" && (containerInfo.OK() || req.Method == http.MethodPut)
 		if !adopts || wanted == nil || !wanted.Strong {
 			return resp.Status == http.StatusCreated, nil
@@ -130,14 +140,17 @@ func (f *filter) createVersionsContainer(
 	}
 }
 
+// applySetting is writeSettings for a pipeline with versioning: it also shows in the response whether versioning is
+// enabled.
 func (f *filter) applySetting(ctx context.Context, req *web.Request, path swift.Path) *web.Response {
 	resp := f.writeSettings(ctx, req, path)
 	versioned.ShowEnabled(resp.Header)
 	return resp
 }
 
-// choosePolicy sets the versions container's storage policy in h to that of the client's
-// container.
+// choosePolicy sets X-Storage-Policy in h, the header of a versions container's PUT, to the policy of the client's
+// container. If that container does not exist yet, it takes the policy that the client's PUT asks for. It returns an
+// error response if the policy is unknown or deprecated.
 func (f *filter) choosePolicy(req *web.Request, containerInfo *info.ContainerInfo, h http.Header) *web.Response {
 	if !containerInfo.OK() {
 		if requested := req.Header.Get("X-Storage-Policy"); requested != "" && req.Method == http.MethodPut {

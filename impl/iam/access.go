@@ -19,7 +19,10 @@ func (c *Caller) Identity() *access.Identity {
 	return &access.Identity{Class: access.IAM, Principal: c.Principal, Account: c.Account, Name: c.ARN(), Rights: c.Rights, Root: root}
 }
 
-// admit makes a request the caller's.
+// admit sets up the authorization of a request that c has sent: later access checks apply c's policies, and then
+// authorizeByACL. It also records the user for logs. For a caller who is no owner it sets web.Meta.WithinLimit, so that
+// filters use their own rights only in containers where the caller's policies allow reading, writing and deleting every
+// key.
 func (f *filter) admit(req *web.Request, c *Caller) {
 	who, m := c.Identity(), req.Meta
 	m.Mu.Lock() // the sub-requests of an earlier filter may be concurrent
@@ -40,7 +43,9 @@ func (f *filter) admit(req *web.Request, c *Caller) {
 	req.CleanACL, req.Reseller = acl.Clean, false
 }
 
-// serveSwift passes on an admitted request of the Swift API. The response to a POST to a symlink names its target, as a read does.
+// serveSwift passes on a request of the Swift API after admit. Swift responds to a POST to a symlink with a 307 that
+// names the link's target. That reveals as much as a read, so a caller who may not read the link gets a plain 202
+// instead.
 func (f *filter) serveSwift(ctx context.Context, req *web.Request, c *Caller) *web.Response {
 	link := req.Target()
 	resp := f.next.Serve(ctx, req)
@@ -51,7 +56,9 @@ func (f *filter) serveSwift(ctx context.Context, req *web.Request, c *Caller) *w
 	return resp
 }
 
-// authorizeByACL decides as other auth filters do, without policies. ACLs cannot name IAM users, so only an administrator has more rights than anyone.
+// authorizeByACL decides as other auth filters do, without policies. ACLs cannot name IAM users, so it admits only an
+// owner of the account, and the reads that a container's ACL allows everyone. No IAM user may create or delete a Swift
+// account, or set its ACL.
 func (c *Caller) authorizeByACL(_ context.Context, req *web.Request) *web.Response {
 	_, path, ok := req.Swift()
 	changesAccount := path.IsAccount() && (req.Method == http.MethodPut || req.Method == http.MethodDelete)

@@ -17,7 +17,8 @@ import (
 
 const quotaSysmeta = "X-Account-Sysmeta-Quota-Bytes"
 
-// createAccount creates an account whose root user has one key. Swift's account appears with its first bucket, unless it exists.
+// createAccount creates the IAM record of an account, whose root user has one key. It does not create the Swift
+// account, which appears with its first bucket unless it exists already.
 func (c *call) createAccount() (*result, error) {
 	exists := iamapi.Errorf("EntityAlreadyExists", "The account %s exists already.", c.accountName(c.account.Account))
 	k, err := c.newKey()
@@ -27,7 +28,7 @@ func (c *call) createAccount() (*result, error) {
 		return nil, exists
 	} else if err := c.checkSecret(); err != nil {
 		return nil, err
-	} else if c.account.Generation > 0 { // its former owners had some seconds after its deletion
+	} else if c.account.Generation > 0 { // after its deletion, cached records let its former owners act for some seconds
 		if err := c.clearAccount(); err != nil {
 			return nil, err
 		}
@@ -44,8 +45,9 @@ func (c *call) createAccount() (*result, error) {
 	})
 }
 
-// checkSecret keeps a proxy with the wrong secret from creating an account that the others cannot read. Every other change
-// has opened the record of its account.
+// checkSecret returns an error if this proxy's secrets do not open the first account record in the cluster. It keeps a
+// misconfigured proxy from creating an account that the other proxies cannot read. Other changes need no such check,
+// because they have already opened the record of their account.
 func (c *call) checkSecret() error {
 	_, _, err := c.store.List(c.ctx, directory.Name{Kind: directory.Account}, "", 1)
 	return err
@@ -73,6 +75,8 @@ func (c *call) describeAccount(r *directory.Record) (iamapi.Account, error) {
 	return a, nil
 }
 
+// getAccount serves GetAccount. An account without a record in IAM counts as existing if it has buckets, or is the
+// caller's own.
 func (c *call) getAccount() (*result, error) {
 	a, err := c.describeAccount(c.account)
 	if err == nil && !c.account.Exists() && a.Buckets == 0 && c.account.Account != c.caller.Account {
@@ -114,7 +118,8 @@ func (c *call) postAccount(h http.Header) error {
 	return nil
 }
 
-// updateAccount takes either Status, or QuotaBytes, which is -1 for no quota.
+// updateAccount serves UpdateAccount, which takes either Status or QuotaBytes. Disabling an account also ends its
+// tokens for good. The quota is stored in the Swift account's sysmeta, and -1 removes it.
 func (c *call) updateAccount() (*result, error) {
 	if (c.params.Get("Status") == "") == (c.params.Get("QuotaBytes") == "") {
 		return nil, iamapi.Errorf("ValidationError", "UpdateAccount takes either Status or QuotaBytes.")
@@ -155,7 +160,8 @@ func (c *call) deleteAccount() (*result, error) {
 	return nil, nil
 }
 
-// clearAccount removes the settings by which former owners could reach a later account of that name, unless it is in use.
+// clearAccount removes the Swift account's TempURL keys and ACL, by which its former owners could reach a later account
+// of the same name, and its quota. It does nothing if the account has buckets.
 func (c *call) clearAccount() error {
 	if a, err := c.describeAccount(c.account); err != nil || a.Buckets > 0 {
 		return err

@@ -30,6 +30,8 @@ func (t traits) has(one traits) bool { return t&one != 0 }
 func actions() map[string]action {
 	type table = map[string]func(*call) (*result, error)
 	all := map[string]action{}
+	// add registers actions on a kind of record. The noun replaces the "*" in their names: "List*s" becomes
+	// "ListUsers".
 	add := func(kind directory.Kind, noun string, runs table) {
 		for name, run := range runs {
 			all[strings.Replace(name, "*", noun, 1)] = action{kind: kind, run: run}

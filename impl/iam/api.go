@@ -103,6 +103,9 @@ func (s *Service) ErrorResponse(req *web.Request, err error) *web.Response {
 	return web.Text(e.Status, xml.Header+string(text), "text/xml")
 }
 
+// run performs the call's action. The actions of STS and some extensions authorize the caller themselves. For an action
+// of IAM, run first loads c.account, c.target and, to attach or detach a policy, c.managed, and checks the caller's
+// rights.
 func (c *call) run() (*result, error) {
 	for name, values := range c.params {
 		if values[0] != "" && slices.ContainsFunc(unsupported, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
@@ -148,7 +151,9 @@ func (c *call) run() (*result, error) {
 	return a.run(c)
 }
 
-// findAccount loads the account to act in. Only a reseller administrator can name another, or change one.
+// findAccount loads into c.account the account that the parameter Account names, or else the caller's. kind is that of
+// the action. Only a reseller administrator can name another account, or list, create, change or delete accounts.
+// findAccount also refuses the callers who cannot use IAM at all.
 func (c *call) findAccount(kind directory.Kind) (err error) {
 	name := c.params.Get("Account")
 	account := c.swiftAccount(name, c.caller.Account)
@@ -166,7 +171,9 @@ func (c *call) findAccount(kind directory.Kind) (err error) {
 	return err
 }
 
-// findTarget loads the record that the parameters name. For a listing, it has only the kind.
+// findTarget loads into c.target the record that the parameters name, which need not exist. For a listing, the target
+// is a placeholder with the name "*". For the user root, it is the account's record. A target that does not exist gets
+// the parameter Path, so that policies see the ARN that it would be created with.
 func (c *call) findTarget(a action) (err error) {
 	kind := a.kind
 	param := map[directory.Kind]string{directory.User: "UserName", directory.Group: "GroupName", directory.Role: "RoleName", directory.Policy: "PolicyName"}[kind]
@@ -199,7 +206,8 @@ func (c *call) findTarget(a action) (err error) {
 	return err
 }
 
-// authorize protects root, and otherwise decides by the caller's policies.
+// authorize returns an error unless the caller may perform the action on c.target. The user root is special: only the
+// actions marked onRoot apply to it, and no other IAM user may perform them, whatever its policies say.
 func (c *call) authorize(a action) error {
 	isRoot := c.caller.claims.User.Kind == directory.Account && !c.caller.claims.isSession()
 	switch namesRoot := a.kind == directory.User && c.target.Kind == directory.Account; {
@@ -214,6 +222,7 @@ func (c *call) authorize(a action) error {
 // require returns an error unless the caller's policies allow the action on a record.
 func (c *call) require(on *directory.Record) error { return c.requireAction(c.action, on) }
 
+// requireAction is like require for any action of IAM, not only the call's. A reseller administrator may perform all.
 func (c *call) requireAction(action string, on *directory.Record) error {
 	r := c.policyRequest("iam", on, c.caller.Principal, c.policyValues(c.managed))
 	if r.Action = action; !c.caller.Reseller && c.ownDecision(r) != accesspolicy.Allow {
@@ -232,7 +241,9 @@ func (c *call) ownDecision(r *accesspolicy.Request) (d accesspolicy.Decision) {
 	return d
 }
 
-// policyRequest returns the request for the action on a record, or on "*" if that is nil. more has the values of further condition keys.
+// policyRequest returns the question to put to a policy: may p perform the call's action on the record on, or on "*" if
+// on is nil? service is the action's prefix, such as "iam" or "sts". more has the values of further condition keys, by
+// their names in lower case.
 func (c *call) policyRequest(service string, on *directory.Record, p accesspolicy.Principal, more map[string][]string) *accesspolicy.Request {
 	r := &accesspolicy.Request{Service: service, Action: c.action, ARN: "*", Principal: p, Value: func(key string) ([]string, error) {
 		if values, ok, err := accesspolicy.ClientValue(key, p, c.req, c.host.Clock.Now()); ok {
@@ -248,7 +259,8 @@ func (c *call) policyRequest(service string, on *directory.Record, p accesspolic
 	return r
 }
 
-// audit logs a change, or an attempt whose outcome is unknown, whatever the log level is. The access log has the refusals.
+// audit logs a change that has succeeded, or one whose outcome is unknown, whatever the log level is. It skips refused
+// requests, which the access log has.
 func (c *call) audit(r *result, err error) {
 	_, refused := errors.AsType[*iamapi.Error](err)
 	if _, invalid := errors.AsType[*s3err.Error](err); refused || invalid {
@@ -295,6 +307,7 @@ func invalid(param, value, want string) error {
 
 var validPath = regexp.MustCompile(`^/([!-)+->@-~]{1,510}/)?$`) // without wildcards
 
+// path returns the IAM path in a parameter, such as "/staff/", or otherwise if the parameter is empty.
 func (c *call) path(param, otherwise string) (string, error) {
 	path := cmp.Or(c.params.Get(param), otherwise)
 	if !validPath.MatchString(path) {
@@ -303,7 +316,7 @@ func (c *call) path(param, otherwise string) (string, error) {
 	return path, nil
 }
 
-// integer returns a numeric parameter.
+// integer returns a numeric parameter, which must be from low to high, or otherwise if the parameter is empty.
 func (c *call) integer(param string, otherwise, low, high int) (int, error) {
 	if c.params.Get(param) == "" {
 		return otherwise, nil

@@ -29,6 +29,7 @@ func malformed(err error) error {
 	return err
 }
 
+// policyDocument returns the parameter PolicyDocument, and an error unless it is a valid identity policy.
 func (c *call) policyDocument() (string, error) {
 	text := c.params.Get("PolicyDocument")
 	_, err := accesspolicy.ParseIdentity([]byte(text), "")
@@ -61,7 +62,8 @@ func (c *call) putInline() (*result, error) {
 	})
 }
 
-// checkDigest applies the extension IfDigest.
+// checkDigest applies the extension IfDigest, which makes the change of an inline policy conditional, as If-Match does.
+// It returns an error if the parameter is present and differs from the digest of r's policy PolicyName.
 func (c *call) checkDigest(r *directory.Record) error {
 	if name := c.params.Get("PolicyName"); c.params.Has("IfDigest") && c.params.Get("IfDigest") != iamapi.Document(r.Inline[name]).Digest() {
 		return iamapi.Errorf("ConcurrentModification", "The policy %.64q has been changed; read it again.", name)
@@ -69,6 +71,8 @@ func (c *call) checkDigest(r *directory.Record) error {
 	return nil
 }
 
+// noInline returns NoSuchEntity if r, or its inline policy in the parameter PolicyName, does not exist, and otherwise
+// nil.
 func (c *call) noInline(r *directory.Record) error {
 	if !r.Exists() {
 		return c.missing(r)
@@ -114,6 +118,8 @@ func (c *call) findPolicy() (*directory.Record, error) {
 	return c.store.Get(c.ctx, c.account.Child(directory.Policy, arn.Base()))
 }
 
+// attachmentOf returns the entry for the policy p in Record.Attached. A ready-made policy, which belongs to no account,
+// is referred to by its name alone.
 func attachmentOf(p *directory.Record) directory.Attachment {
 	if p.Account == "" {
 		return directory.Attachment{Name: p.Name.Name}
@@ -142,6 +148,7 @@ func (c *call) attachments(r *directory.Record) (policies []*directory.Record, e
 	return policies, nil
 }
 
+// attach attaches the policy c.managed to the target user, group or role.
 func (c *call) attach() (*result, error) {
 	p := c.managed
 	if !p.Exists() {
@@ -158,7 +165,9 @@ func (c *call) attach() (*result, error) {
 	if err != nil || p.Account == "" {
 		return nil, err
 	}
-	// A concurrent deletePolicy may have missed the attachment. This write either finds the deletion, or makes it look again.
+	// A concurrent deletePolicy may have searched for attachments before this one was stored. Writing the policy's
+	// record orders the two: either this write finds the policy deleted, or the deletion's write conflicts, and it
+	// searches again.
 	_, err = c.write(p.Name, func(r *directory.Record) error {
 		if r.ID != p.ID {
 			return c.missing(p)
@@ -185,6 +194,8 @@ func (c *call) deletePolicy() (*result, error) {
 	})
 }
 
+// requireDetachable returns an error if the policy p is attached to a user, group or role from which the caller may not
+// detach it. Deleting a policy detaches it everywhere, and must not be a way around that right.
 func (c *call) requireDetachable(p *directory.Record) error {
 	if c.caller.Owner || c.caller.Reseller {
 		return nil

@@ -55,6 +55,7 @@ type entry[V any] struct {
 	err error
 }
 
+// load is a read in progress, which all requests for its key share. Its entry is valid once done is closed.
 type load[V any] struct {
 	done chan struct{}
 	entry[V]
@@ -70,7 +71,11 @@ func newCache[K comparable, V any](grace time.Duration, bytes int) *cache[K, V] 
 	}
 }
 
-// usable reports whether a request can use an entry without waiting for a load.
+// usable reports whether a request can use an entry without starting a load or waiting for one. loading says whether
+// another request is already reading the entry again.
+//
+// An entry older than refreshAge makes one request read it again, while the others use it until MaxAge. After a failed
+// read, it stays in use for the grace period, and one request tries again each retryAge.
 func (c *cache[K, V]) usable(e entry[V], now moment, loading bool) bool {
 	switch age := now - e.read; {
 	case e.value == nil:
@@ -98,7 +103,10 @@ func (c *cache[K, V]) assertStoredOnceLocked(key K) {
 	assert.That(!present || !absent, "a record is not cached as both present and absent")
 }
 
-// get returns a value whose read began at since or later, and that moment.
+// get returns the value for a key, or nil if none exists, and the moment at which its read began. It uses the cached
+// entry if that is fresh enough and was read at since or later; 0 accepts any. Otherwise it calls read, or waits for
+// the request that is already doing so. If that read fails, get returns the cached value for as long as the grace
+// period lasts.
 func (c *cache[K, V]) get(ctx context.Context, key K, since moment, read loader[V]) (*V, moment, error) {
 	for {
 		c.mu.Lock()
@@ -129,6 +137,7 @@ func (c *cache[K, V]) get(ctx context.Context, key K, since moment, read loader[
 		switch {
 		case l.err == nil && l.read >= since:
 			return l.value, l.read, nil
+		// The shared read began before since, so another is needed.
 		case l.err == nil:
 		case cached && old.value != nil && c.clock.Elapsed()-old.read < max(MaxAge, c.grace):
 			return old.value, old.read, nil
@@ -140,7 +149,9 @@ func (c *cache[K, V]) get(ctx context.Context, key K, since moment, read loader[
 
 var errBusy = errors.New("too many unknown keys are being looked up")
 
-// load reads a value for all requests that wait for it.
+// load reads a value for all requests that wait for it, and so continues if the request that started it is canceled.
+// miss says that no value is cached. Anyone can cause such reads by sending unknown keys, so they are limited by
+// maxMisses and maxQueued, and fail with errBusy beyond that.
 func (c *cache[K, V]) load(ctx context.Context, key K, l *load[V], miss bool, read loader[V]) {
 	defer c.finish(key, l)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTimeout)
@@ -162,6 +173,8 @@ func (c *cache[K, V]) load(ctx context.Context, key K, l *load[V], miss bool, re
 	l.value, l.bytes, l.err = read(ctx)
 }
 
+// finish stores the result of a load, and wakes the requests that wait for it. A failure does not replace a cached
+// value, but is noted in its entry. Without a cached value, the error itself is cached.
 func (c *cache[K, V]) finish(key K, l *load[V]) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -187,7 +200,8 @@ func (c *cache[K, V]) finish(key K, l *load[V]) {
 	}
 }
 
-// forget makes later requests read a value again.
+// forget drops a key's entry, so that later requests read the value again. The result of a load in progress is not
+// cached either, because it may predate the change that the caller has made.
 func (c *cache[K, V]) forget(key K) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -43,7 +43,8 @@ func CallerOf(p *web.Proof) *Caller {
 	return c
 }
 
-// ARN returns the name of the user or session.
+// ARN returns the caller's ARN, or "" if it has none. For the session of a role, that is the assumed-role ARN, which
+// takeRights appends to the principal's names.
 func (c *Caller) ARN() string {
 	if p := c.Principal; c.claims.Role.ID != "" {
 		return p.Names[len(p.Names)-1]
@@ -61,7 +62,7 @@ type reference struct {
 	AccountRevocations int `json:"ar,omitempty"`
 }
 
-// refer returns a reference to a record of an account.
+// refer returns a reference to r for use in a token. account is the record of r's account.
 func refer(r, account *directory.Record) reference {
 	return reference{r.Name, r.ID, account.Revocations}
 }
@@ -112,6 +113,8 @@ const (
 	maxToken = 7000
 )
 
+// seal returns the token for claims: they are encrypted and authenticated, and encoded in URL-safe base64. purpose is
+// forSession or forBearer, and the token opens only for that purpose.
 func (s *Service) seal(purpose string, c claims) string {
 	assert.That(c.Expires != 0, "every token expires, which distinguishes it from an access key", purpose)
 	assert.That(purpose != forBearer || c.Secret == "", "a Swift token holds no secret key")
@@ -127,6 +130,7 @@ type token struct {
 // errUnknown means that a key does not exist, or that the client has not proved to have its secret.
 var errUnknown = errors.New("unknown key or wrong secret")
 
+// revoked returns the error for credentials that are authentic, but no longer valid. Its message tells the client why.
 func revoked(format string, args ...any) error {
 	return s3err.InvalidAccessKeyID.WithReason("revoked").WithMessage(format, args...)
 }
@@ -136,6 +140,7 @@ var (
 	validAccount = regexp.MustCompile(`^[[:alnum:]][\w.@-]{0,127}$`)
 )
 
+// sameSecret compares two secrets in constant time. It hashes them first, so that their lengths need not match.
 func sameSecret(a, b string) bool {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
@@ -162,8 +167,12 @@ type lookUp struct {
 
 func (s *Service) lookUp(ctx context.Context, req *web.Request) lookUp { return lookUp{s, ctx, req} }
 
-// get returns a record for which expected holds, or nil, and when it was read. The expectation comes from something that was read at
-// since. A record that was cached before then may just be older, so it is read again.
+// get returns the record name from the cache, and the moment at which it was read. The record is nil if it does not
+// exist, or if expected rejects it.
+//
+// The caller's expectation comes from another record or a token, which it has read at the moment since. For example,
+// the record of a new key names a user whose cached record does not have the key yet. If the cached record disappoints
+// the expectation and is older than since, get therefore reads it again.
 func (l lookUp) get(name directory.Name, since moment, expected func(*record) bool) (*record, moment, error) {
 	read := func(ctx context.Context) (*record, int, error) {
 		r, err := l.Store(l.req).Get(ctx, name)
@@ -204,7 +213,9 @@ func userName(r *directory.Record) string {
 	return r.Name.Name
 }
 
-// principalOf returns a user or role under every name that a policy may use.
+// principalOf returns a user or role with every name by which a policy may refer to it: its ARN with and without its
+// path, each with the account's short and full name, and "ACCOUNT:USER" for a user. An account's record stands for its
+// root user. Other kinds of records yield the zero Principal.
 func (s *Service) principalOf(r *directory.Record) accesspolicy.Principal {
 	if r.Kind != directory.User && r.Kind != directory.Role && r.Kind != directory.Account {
 		return accesspolicy.Principal{}
@@ -221,7 +232,8 @@ func (s *Service) principalOf(r *directory.Record) accesspolicy.Principal {
 	return p
 }
 
-// byKey authenticates a client that has an access key. check reports whether it has a secret.
+// byKey authenticates a client by its access key, and by its session token if the key is that of a session. check is
+// given the key's secret, and reports whether the client has proved to know it, for example by a signature.
 func (l lookUp) byKey(accessKey, sessionToken string, check func(secret string) bool) (*Caller, error) {
 	if iamapi.IsSessionKey(accessKey) {
 		return l.bySessionToken(accessKey, sessionToken, check)
@@ -239,6 +251,8 @@ func (l lookUp) byKey(accessKey, sessionToken string, check func(secret string) 
 	return l.byHolder(holder, at, func(k directory.AccessKey) bool { return k.ID == accessKey && check(k.Secret) })
 }
 
+// orUnknown returns the error for a lookup that has found nothing: err if the lookup has failed, and otherwise
+// errUnknown.
 func orUnknown(err error) error {
 	if err == nil {
 		return errUnknown
@@ -253,7 +267,8 @@ func findKey(r *directory.Record, id string) *directory.AccessKey {
 	return nil
 }
 
-// byName authenticates a user who has the secret of any of its keys.
+// byName authenticates a user by its Swift account and its name, as a Swift login does. check must accept the secret of
+// one of the user's keys.
 func (l lookUp) byName(account, name string, check func(secret string) bool) (*Caller, error) {
 	if !validAccount.MatchString(account) || !validName.MatchString(name) {
 		return nil, errUnknown
@@ -268,6 +283,9 @@ func (l lookUp) byName(account, name string, check func(secret string) bool) (*C
 	return l.byHolder(holder, at, func(k directory.AccessKey) bool { return check(k.Secret) })
 }
 
+// byHolder authenticates the user whose record is holder, by the first of its keys that signed accepts. It describes
+// that key as a token without an expiry, so that resolve makes the same checks for keys as for tokens. For since, see
+// get.
 func (l lookUp) byHolder(holder *record, since moment, signed func(directory.AccessKey) bool) (*Caller, error) {
 	i := slices.IndexFunc(holder.Keys, signed)
 	if i < 0 {
@@ -278,6 +296,8 @@ func (l lookUp) byHolder(holder *record, since moment, signed func(directory.Acc
 		User: reference{Name: holder.Name, ID: holder.ID}, Key: k.ID, KeyCreated: k.Created.UnixMilli(), KeyRevocations: k.Revocations, KeyExpires: k.Expires}, since)
 }
 
+// bySessionToken authenticates a client that has the temporary credentials of STS. Nothing is stored for a session: its
+// token, text, holds its access key and its secret.
 func (l lookUp) bySessionToken(accessKey, text string, check func(secret string) bool) (*Caller, error) {
 	t, since, err := l.open(forSession, text)
 	switch {
@@ -291,6 +311,7 @@ func (l lookUp) bySessionToken(accessKey, text string, check func(secret string)
 	return l.resolve(t, since)
 }
 
+// byBearerToken authenticates a client by a Swift token that login has issued. text lacks iamapi.TokenPrefix.
 func (l lookUp) byBearerToken(text string) (*Caller, error) {
 	t, since, err := l.open(forBearer, text)
 	if t == nil {
@@ -299,7 +320,11 @@ func (l lookUp) byBearerToken(text string) (*Caller, error) {
 	return l.resolve(t, since)
 }
 
-// open returns the content of a token, or nil, and a moment of the records' cache after it was issued.
+// open decrypts a token, and caches the result. It returns nil if the token is invalid or was sealed for another
+// purpose.
+//
+// It also returns when this proxy decrypted the token, converted to the stopwatch of the records' cache. The token was
+// issued before that moment, so callers pass the moment to get as since.
 func (l lookUp) open(purpose, text string) (*token, moment, error) {
 	if len(text) > maxToken {
 		return nil, 0, nil
@@ -323,6 +348,9 @@ func parseSessionPolicy(text string) (*accesspolicy.Policy, error) {
 }
 
 // resolve returns the caller with its present rights, unless something that its claims depend on has been revoked.
+//
+// A token depends on the records of its OIDC provider, its user and its role, as far as it has them. The session of a
+// tempauth or Keystone user may have none. For since, see get.
 func (l lookUp) resolve(t *token, since moment) (*Caller, error) {
 	now := l.host.Clock.Now()
 	if t.Expires != 0 && now.Unix() >= t.Expires {
@@ -364,7 +392,9 @@ func (l lookUp) resolve(t *token, since moment) (*Caller, error) {
 	return c, nil
 }
 
-// accountOf returns the account of a record, with at least the revocations that a token has seen.
+// accountOf returns the record of the account to which r belongs, which is r itself for a root user. It returns an
+// error if that account has been deleted, even if another has its name now. revocations is the account's count in the
+// token. A cached record with a lower count is older than the token, and is read again.
 func (l lookUp) accountOf(r *record, revocations int, since moment) (*record, error) {
 	epoch := r.Epoch
 	if r.Kind == directory.Account {
@@ -379,7 +409,8 @@ func (l lookUp) accountOf(r *record, revocations int, since moment) (*record, er
 	return account, err
 }
 
-// checkAccount returns an error if an account is disabled, or has been since a token was issued.
+// checkAccount returns an error if an account is disabled, or has been disabled at any time since a token was issued.
+// revocations is the count of such events that the token has recorded.
 func (l lookUp) checkAccount(account *record, revocations int) error {
 	if account.Disabled {
 		return revoked("The account %s is disabled.", l.accountName(account.Account))
@@ -389,7 +420,8 @@ func (l lookUp) checkAccount(account *record, revocations int) error {
 	return nil
 }
 
-// checkOwnAccount is checkAccount for the session of another auth filter's user, whose account needs no record.
+// checkOwnAccount is checkAccount for a session without a role that a user of tempauth or Keystone has begun. That
+// user's account need not have a record in IAM, and passes if it has none.
 func (l lookUp) checkOwnAccount(t *token, since moment) error {
 	account, _, err := l.get(accountRecord(t.Account), 0, anyRecord)
 	if account != nil && account.Revocations < t.AccountRevocations { // the cached record is older than the token
@@ -401,10 +433,15 @@ func (l lookUp) checkOwnAccount(t *token, since moment) error {
 	return l.checkAccount(account, t.AccountRevocations)
 }
 
-// active returns a record that a token depends on, and when it was read, unless it or its account is disabled or deleted.
-// If the client has shown a key instead of a token, it completes ref for the tokens that the caller may ask for.
+// active returns the record that ref, one of t's references, names, and when it was read. It returns an error if the
+// record or its account has been deleted or disabled. For t's user, the access key must also still be valid.
+//
+// If the client has shown a key instead of a token, so that t.Expires is 0, active stores the account's current count
+// of revocations in ref. Any token that the caller then asks for will carry that count.
 func (l lookUp) active(ref *reference, t *token, since moment, now time.Time) (*record, moment, error) {
 	isUser := *ref == t.User
+	// The record must be the one that t refers to, not another of the same name. So must a user's key, and the record
+	// must not predate a revocation that t has seen.
 	r, read, err := l.get(ref.Name, since, func(r *record) bool {
 		key := findKey(r.Record, t.Key)
 		return r.ID == ref.ID && (!isUser || key != nil && key.Created.UnixMilli() == t.KeyCreated && key.Revocations >= t.KeyRevocations)
@@ -442,7 +479,8 @@ func (l lookUp) active(ref *reference, t *token, since moment, now time.Time) (*
 	return r, read, nil
 }
 
-// takeRights gives a caller the names and policies of a user with its groups, or of a role.
+// takeRights gives c the account, names and policies of subject, which is a user, a role or an account's root. A user
+// also gets the policies of its groups, and root gets AdministratorAccess. read is when subject was read.
 func (l lookUp) takeRights(c *Caller, subject *record, read moment) error {
 	if err := assert.Check(!subject.Disabled, "a disabled user or account has no rights", subject.Kind); err != nil {
 		return err
@@ -470,7 +508,8 @@ func (l lookUp) takeRights(c *Caller, subject *record, read moment) error {
 	return l.takeManaged(c, subject, read)
 }
 
-// takeManaged gives a caller the managed policies of a record.
+// takeManaged adds to c's rights the managed policies that are attached to holder, a user, group or role that was read
+// at the moment read. It skips policies that have been deleted.
 func (l lookUp) takeManaged(c *Caller, holder *record, read moment) error {
 	for _, a := range holder.Attached {
 		managed := l.readyMade[a.Name]

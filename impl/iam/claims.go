@@ -31,8 +31,9 @@ func (w webClaims) values(name string) ([]string, error) {
 	return w[name].values, nil
 }
 
-// readClaims returns the claims of a verified token, and the one of clientIDs that it was issued to.
-// As at Amazon, that is azp if the token has one. The key aud then has this value, and oaud that of the claim aud.
+// readClaims returns the claims of a verified ID token, and the client to which it was issued, which must be among the
+// provider's clientIDs. As at Amazon, the client is the claim azp if the token has one, and otherwise is taken from
+// aud. In the result, the keys aud and app_id have that client, and oaud has the token's original aud.
 func readClaims(id *oidc.IDToken, clientIDs []string) (_ webClaims, clientID string, err error) {
 	var text json.RawMessage
 	var raw map[string]any
@@ -61,7 +62,9 @@ func readClaims(id *oidc.IDToken, clientIDs []string) (_ webClaims, clientID str
 	return w, clients[i], nil
 }
 
-// foldClaims converts claims to the case-insensitive keys of conditions. "SUB" does not count beside "sub".
+// foldClaims converts the names of claims to lower case, because condition keys are case-insensitive. If several claims
+// differ only in case, the one in lower case wins, so that "SUB" cannot replace "sub". If none of them is in lower
+// case, the value is unknown.
 func foldClaims(raw map[string]any) webClaims {
 	w := webClaims{}
 	for name, value := range raw {
@@ -81,6 +84,8 @@ func foldClaims(raw map[string]any) webClaims {
 // exactNumber matches the numbers that have one spelling, and that numeric conditions compare without rounding.
 var exactNumber = regexp.MustCompile(`^-?\d{1,15}$`)
 
+// valueOfClaim converts the JSON value of a claim, or each element of a list, to the strings that conditions compare.
+// The result is unknown if it has an object, a nested list, or a number that exactNumber does not match.
 func valueOfClaim(value any) (out claimValue) {
 	list, isList := value.([]any)
 	if !isList {

@@ -11,6 +11,7 @@ import (
 
 // This file has what the actions on users, groups, roles, policies and providers have in common.
 
+// missing returns the NoSuchEntity error for a record that does not exist.
 func (c *call) missing(r *directory.Record) error {
 	if r.Kind == directory.Account {
 		return iamapi.Errorf("NoSuchEntity", "The account %s does not exist in IAM.", c.accountName(r.Account))
@@ -20,7 +21,8 @@ func (c *call) missing(r *directory.Record) error {
 	return iamapi.Errorf("NoSuchEntity", "The %s %s does not exist.", r.Kind, r.Name.Name)
 }
 
-// write applies a change to a record, which this proxy then sees at once.
+// write applies a change to a record; see [directory.Store.Update]. It then drops the record from this proxy's cache,
+// so that this proxy sees the change at once. Other proxies can take MaxAge.
 func (c *call) write(name directory.Name, change func(*directory.Record) error) (*directory.Record, error) {
 	defer c.writers.Acquire(c.ctx, name.String())()
 	r, err := c.store.Update(c.ctx, name, change)
@@ -30,7 +32,11 @@ func (c *call) write(name directory.Name, change func(*directory.Record) error) 
 	return r, err
 }
 
-// update changes the target, for which the caller has been authorized.
+// update applies change to the current record of c.target, which must exist. The result is always nil, so that an
+// action without output can return both values.
+//
+// The caller was authorized for the target as findTarget read it. Policies can depend on its name, path and tags, so
+// update authorizes the caller again if any of those has changed since.
 func (c *call) update(change func(*directory.Record) error) (*result, error) {
 	if c.target.Account == "" {
 		return nil, iamapi.Errorf("AccessDenied", "The ready-made policy %s cannot be changed.", c.target.Name.Name)
@@ -42,7 +48,9 @@ func (c *call) update(change func(*directory.Record) error) (*result, error) {
 		}
 	}
 	_, err := c.write(stored, func(r *directory.Record) error {
-		if r.Kind == directory.Group { // see groups.go
+		// A group is stored under its ID and without a path (see groups.go). It has its name and path only during the
+		// change.
+		if r.Kind == directory.Group {
 			r.Name, r.Path = c.target.Name, c.target.Path
 			defer func() { r.Name, r.Path = stored, "" }()
 		}
@@ -77,7 +85,9 @@ func (c *call) ensureAccount() (err error) {
 	return err
 }
 
-// prepare completes the record that the caller may create as the target.
+// prepare returns r completed as the new record for c.target, without storing it: with its name, a new ID that begins
+// with idPrefix, and the description, path and tags from the parameters. It checks that the caller may create the
+// record and, if there are tags, tag it. It also creates the account's record if that is missing.
 func (c *call) prepare(idPrefix string, r directory.Record) (_ *directory.Record, err error) {
 	if r.Description, err = c.description(""); err != nil {
 		return nil, err
@@ -97,11 +107,13 @@ func (c *call) prepare(idPrefix string, r directory.Record) (_ *directory.Record
 	return &r, c.ensureAccount()
 }
 
+// exists returns the EntityAlreadyExists error for a record.
 func exists(r *directory.Record) error {
 	return iamapi.Errorf("EntityAlreadyExists", "The %s %s exists already.", r.Kind, r.Name.Name)
 }
 
-// create stores the target with the fields of a record, and describes it.
+// create stores c.target as a new record, and returns its description. fields has what is particular to its kind, and
+// idPrefix begins its ID, as "AIDA" does for a user at Amazon.
 func (c *call) create(idPrefix string, fields directory.Record) (*result, error) {
 	r, err := c.prepare(idPrefix, fields)
 	if err != nil {
@@ -121,6 +133,7 @@ func (c *call) create(idPrefix string, fields directory.Record) (*result, error)
 	return c.get()
 }
 
+// description returns the parameter Description, which may be empty, or otherwise if the request lacks it.
 func (c *call) description(otherwise string) (string, error) {
 	if text := c.params.Get("Description"); len(text) > MaxDescription {
 		return "", invalid("Description", text, "at most 1,000 bytes")
@@ -137,7 +150,7 @@ func timeOrNil(t time.Time) *time.Time {
 	return &t
 }
 
-// summary returns what identifies a record.
+// summary returns the fields of a response that identify a record: its name, ID, ARN, path and creation time.
 func (c *call) summary(r *directory.Record) iamapi.Entity {
 	e := iamapi.Entity{Arn: c.arn(r).String(), Path: r.Path, CreateDate: timeOrNil(r.Created)}
 	switch r.Kind {
@@ -153,7 +166,7 @@ func (c *call) summary(r *directory.Record) iamapi.Entity {
 	return e
 }
 
-// entity returns what a record says of itself.
+// entity returns summary plus the details that the record itself holds. Unlike describe, it reads no other record.
 func (c *call) entity(r *directory.Record) iamapi.Entity {
 	e := c.summary(r)
 	if e.Description = r.Description; len(r.Tags) > 0 {
@@ -173,7 +186,8 @@ func (c *call) entity(r *directory.Record) iamapi.Entity {
 	return e
 }
 
-// describe adds to entity what other records decide.
+// describe returns entity plus, for a user or group, the names of its policies and groups, for which it reads other
+// records.
 func (c *call) describe(r *directory.Record) (iamapi.Entity, error) {
 	e := c.entity(r)
 	if r.Kind != directory.User && r.Kind != directory.Group {
@@ -194,6 +208,7 @@ func (c *call) describe(r *directory.Record) (iamapi.Entity, error) {
 	return e, err
 }
 
+// get returns the description of c.target, in the element for its kind. An account is described as its root user.
 func (c *call) get() (*result, error) {
 	switch e, err := c.describe(c.target); {
 	case err != nil:
@@ -234,6 +249,7 @@ func (c *call) delete() (*result, error) {
 	return nil, err
 }
 
+// requireBare returns DeleteConflict if a record still has access keys, or inline or attached policies.
 func (c *call) requireBare(r *directory.Record) error {
 	attached, err := c.attachments(r)
 	if policies := len(r.Inline) + len(attached); err == nil && len(r.Keys)+policies > 0 {

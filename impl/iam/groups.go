@@ -21,6 +21,7 @@ const (
 	MaxGroupsOfUser = 10
 )
 
+// groupIndex returns the names, IDs and paths of the account's groups. It reads them once, and keeps them in c.groups.
 func (c *call) groupIndex() ([]directory.GroupEntry, error) {
 	if c.groups == nil {
 		r, err := c.store.Get(c.ctx, c.account.Child(directory.GroupIndex, ""))
@@ -40,7 +41,8 @@ func withID(id string) func(directory.GroupEntry) bool {
 	return func(e directory.GroupEntry) bool { return e.ID == id }
 }
 
-// group returns the record of a group, which need not exist, with its name and path.
+// group reads the record of the group with an entry of the index. The record is stored under the group's ID, so group
+// fills in the name and path from the entry. If the group has been deleted, the result's Exists method reports false.
 func (c *call) group(e directory.GroupEntry) (*directory.Record, error) {
 	r, err := c.store.Get(c.ctx, c.account.Child(directory.Group, e.ID))
 	r.Name.Name, r.Path = e.Name, e.Path
@@ -59,6 +61,7 @@ func (c *call) find(kind directory.Kind, name string) (*directory.Record, error)
 	return &directory.Record{Name: c.account.Child(kind, name)}, err
 }
 
+// scanGroups is scan for groups. It takes their order from the index, because their records are named by ID.
 func (c *call) scanGroups(after string, visit func(*directory.Record) bool) error {
 	index, err := c.groupIndex()
 	for _, e := range index {
@@ -98,7 +101,9 @@ func (c *call) changeIndex(change func([]directory.GroupEntry) ([]directory.Grou
 	return err
 }
 
-// addToIndex returns an index with an entry, unless another group has its name. The entry of a deleted group gives way.
+// addToIndex returns index with the entry e, which replaces any entry with the same ID. It fails if another group has
+// the name, or the account has MaxGroups groups. Entries of deleted groups count for neither, and are removed when they
+// are in the way.
 func (c *call) addToIndex(index []directory.GroupEntry, e directory.GroupEntry) ([]directory.GroupEntry, error) {
 	index = slices.DeleteFunc(index, withID(e.ID))
 	if i := slices.IndexFunc(index, named(e.Name)); i >= 0 {
@@ -122,6 +127,8 @@ func (c *call) addToIndex(index []directory.GroupEntry, e directory.GroupEntry) 
 	return append(index, e), nil
 }
 
+// createGroup serves CreateGroup. It writes the group's record first, and then the entry in the index, which commits
+// the creation. In the other order, another request could take the entry for that of a deleted group.
 func (c *call) createGroup() (*result, error) {
 	r, err := c.prepare("AGPA", directory.Record{})
 	if err != nil {
@@ -144,6 +151,8 @@ func (c *call) createGroup() (*result, error) {
 	return &result{Group: new(c.entity(r))}, err
 }
 
+// updateGroup serves UpdateGroup, which changes a group's name or path, and thus only the index. The caller needs the
+// right on both the old and the new ARN.
 func (c *call) updateGroup() (_ *result, err error) {
 	renamed := *c.target
 	if renamed.Name.Name = cmp.Or(c.params.Get("NewGroupName"), renamed.Name.Name); !validName.MatchString(renamed.Name.Name) {
@@ -164,8 +173,9 @@ func (c *call) updateGroup() (_ *result, err error) {
 	})
 }
 
-// deleteGroup deletes a group that has no members and no policies. A user who joins meanwhile therefore loses no Deny.
-// The extension Force skips the search for members, which reads every user.
+// deleteGroup deletes a group that has no members and no policies. The search for members is not atomic with the
+// deletion, but the check for policies is. A user who joins meanwhile therefore loses no policy, and in particular no
+// Deny. The extension Force skips only the search for members, which reads every user.
 func (c *call) deleteGroup() (*result, error) {
 	if c.params.Get("Force") != "true" {
 		if members, err := c.members(&pager{remaining: 1}); err != nil {
@@ -240,7 +250,8 @@ func (c *call) changeMembership() (*result, error) {
 	return nil, err
 }
 
-// existingGroups drops the groups that have been deleted while a user was joining.
+// existingGroups returns those of a user's group IDs whose group still exists. A user's record keeps the ID of a group
+// that was deleted with Force or while the user was joining, and such IDs must not count toward MaxGroupsOfUser.
 func (c *call) existingGroups(ids []string) (left []string, err error) {
 	for _, id := range ids {
 		if r, err := c.group(directory.GroupEntry{ID: id}); err != nil {

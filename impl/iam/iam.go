@@ -8,7 +8,7 @@
 //
 // [accesspolicy.Policy.Decide] makes every decision, from the policies of the user, its groups or the role, the session policy and, in the S3 API,
 // the bucket policy. If none applies, the caller may do only what an ACL allows everyone. s3api asks about each operation, and this
-// filter about each Swift request and each sub-request that a link leads to; swift.go has the actions.
+// filter about each Swift request and each sub-request that a link leads to; package access has the rules.
 //
 // A caller owns its account, and can so read and set TempURL keys, ACLs and container sync, only if its policies allow
 // everything and it is no session.
@@ -113,6 +113,7 @@ func New(env *middleware.Env, opts *config.Section) (web.Filter, error) {
 
 const secretsRemedy = "must list secrets of at least 32 bytes in base64, separated by commas and the same on every proxy; make one with: openssl rand -base64 32"
 
+// readSecrets decodes an option that lists secrets in base64. It reports an invalid or short one through opts.Fail.
 func readSecrets(opts *config.Section, option string) (keys directory.Keyring) {
 	for _, text := range opts.List(option) {
 		key, err := base64.StdEncoding.DecodeString(text)
@@ -130,7 +131,8 @@ func ServiceOf(handler web.Handler) *Service { return handler.(*filter).Service 
 // Keys returns the secrets that seal the records.
 func (s *Service) Keys() directory.Keyring { return s.allKeys }
 
-// SwiftAccount returns the Swift account with a name, which may already be its full one.
+// SwiftAccount returns the Swift account for an account's name: with the default prefix, "AUTH_test" for both "test"
+// and "AUTH_test".
 func (s *Service) SwiftAccount(name string) string { return s.swiftAccount(name, "") }
 
 // Store returns the store of the records, for one request.
@@ -138,10 +140,11 @@ func (s *Service) Store(req *web.Request) directory.Store {
 	return directory.Store{Proxy: s.proxy, Container: s.container, Keys: s.allKeys, Clock: s.host.Clock, Client: req}
 }
 
-// accountName returns the name of a Swift account in ARNs.
+// accountName returns the name of a Swift account in ARNs, which lacks the reseller prefix: "test" for "AUTH_test".
 func (s *Service) accountName(account string) string { return strings.TrimPrefix(account, s.prefix) }
 
-// swiftAccount is the inverse of accountName. It also accepts the full name, and returns own for an empty one.
+// swiftAccount is the inverse of accountName, and also accepts a name that already has the prefix. own is the account
+// that an empty name stands for, usually the caller's.
 func (s *Service) swiftAccount(name, own string) string {
 	if name == "" || name == own {
 		return own
@@ -155,6 +158,8 @@ type filter struct {
 	gate *access.Gate
 }
 
+// Serve authenticates a request that has an S3 signature or a Swift token of this filter, and serves logins at
+// loginPath. It passes other requests on unchanged.
 func (f *filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	switch token := cmp.Or(req.Header.Get("X-Auth-Token"), req.Header.Get("X-Storage-Token")); {
 	case req.AuthorizeOverride:
@@ -183,7 +188,9 @@ func (f *filter) Authenticate(ctx context.Context, req *web.Request) {
 // Next implements middleware.Authenticator.
 func (f *filter) Next() web.Handler { return f.next }
 
-// serveSigned authenticates the first sub-request of an S3 request, and admits it and the others.
+// serveSigned handles a sub-request of a signed S3 request. If no auth filter has recognized the access key yet, it
+// looks the key up, and stores the caller or the error in req.Proof, which all sub-requests share. A key that IAM does
+// not know leaves the proof unchanged. If the proof has an IAM caller, the sub-request gets that caller's rights.
 func (f *filter) serveSigned(ctx context.Context, req *web.Request) {
 	p := req.Proof
 	if p.Account == "" && req.AccountPlaceholder {
@@ -200,7 +207,8 @@ func (f *filter) serveSigned(ctx context.Context, req *web.Request) {
 	}
 }
 
-// refusal returns what a client learns of a failed authentication.
+// refusal converts an error from authentication or from the store into the S3 error that the client may see. It logs
+// any unexpected error, and returns ServiceUnavailable for it.
 func (s *Service) refusal(req *web.Request, err error) *s3err.Error {
 	if e, ok := errors.AsType[*s3err.Error](err); ok {
 		return e
@@ -264,7 +272,8 @@ func (s *Service) storageURL(req *web.Request) string {
 	return req.HostURL()
 }
 
-// fingerprint returns a value that changes with the key and the groups of a user in the configuration, or "" if there is no such user.
+// fingerprint returns a value that changes with the key and the groups of a tempauth user, whose name has the form
+// ACCOUNT:USER. It returns "" if the configuration has no such user, so callers also use it to test for one.
 func (s *Service) fingerprint(name string) string {
 	if s.configured != nil {
 		return s.configured.Fingerprint(name)
@@ -272,13 +281,14 @@ func (s *Service) fingerprint(name string) string {
 	return ""
 }
 
-// Bind returns the IDs of the IAM users and roles among the principals of a policy; see [accesspolicy.Policy.Bind].
+// Bind returns the current IDs of the IAM users and roles among the principals of a policy. They are stored with the
+// policy, so that a later user or role of the same name does not inherit its rights; see [accesspolicy.Policy.Bind].
 func (s *Service) Bind(ctx context.Context, req *web.Request, principals []string) (ids []string, err error) {
 	ids, _, err = s.bind(ctx, req, principals)
 	return ids, err
 }
 
-// bind also returns the records of the principals' accounts, which need not exist.
+// bind is like Bind, but also returns the records of the principals' accounts, by Swift account. They need not exist.
 func (s *Service) bind(ctx context.Context, req *web.Request, principals []string) (ids []string, accounts map[string]*directory.Record, err error) {
 	const maxPrincipals = 200
 	store, accounts, count := s.Store(req), map[string]*directory.Record{}, 0
@@ -314,6 +324,8 @@ func (s *Service) bind(ctx context.Context, req *web.Request, principals []strin
 			misplaced = append(misplaced, r.ID)
 		}
 	}
+	// A user or role keeps its rights after a change of its path, provided that the policy has given no wrong path for
+	// it.
 	for _, id := range withPath {
 		if !slices.Contains(misplaced, id) {
 			ids = append(ids, accesspolicy.AnyPath(id))
@@ -322,7 +334,8 @@ func (s *Service) bind(ctx context.Context, req *web.Request, principals []strin
 	return ids, accounts, nil
 }
 
-// ParsePrincipal returns the account, user or role that a principal in a policy names.
+// ParsePrincipal returns the account, user or role that a principal in a policy names. Besides an ARN, text can be
+// "ACCOUNT:USER" or "ACCOUNT". The ARN of a session stands for the session's role.
 func ParsePrincipal(text string) iamapi.ARN {
 	arn, ok := iamapi.ParseARN(text)
 	switch account, name, isUser := strings.Cut(text, ":"); {
@@ -336,7 +349,8 @@ func ParsePrincipal(text string) iamapi.ARN {
 	return arn
 }
 
-// principalARN returns the account, IAM user or role that a principal in a policy can be.
+// principalARN parses a principal of a policy. ok reports whether it could have a record in IAM, as an account, a user
+// or a role. It is false for an invalid name, and for a user of tempauth.
 func (s *Service) principalARN(text string) (arn iamapi.ARN, ok bool) {
 	arn = ParsePrincipal(text)
 	named := arn.Kind == "role" || arn.Kind == "user" && s.fingerprint(arn.Account+":"+arn.Name) == ""

@@ -64,6 +64,8 @@ func (c *call) asBoundary() (bool, error) {
 	return usage == "PermissionsBoundary", err
 }
 
+// listPolicies serves ListPolicies: the account's own policies, and then the ready-made ones. Counting attachments
+// reads every user, group and role, so AttachmentCount is set only with OnlyAttached=true.
 func (c *call) listPolicies() (*result, error) {
 	p, errPage := c.pager(defaultPage)
 	scope, errScope := c.choice("Scope", "All", "AWS", "Local")
@@ -136,6 +138,7 @@ var absentLists = map[string]struct {
 	"ListSigningCertificates": {directory.User, "Certificates"}, "ListVirtualMFADevices": {directory.User, "VirtualMFADevices"},
 }
 
+// listNothing serves the actions in absentLists with an empty list, provided that the user or role exists.
 func (c *call) listNothing() (*result, error) {
 	if !c.target.Exists() && !c.actions[c.action].has(onAll) && c.target.Kind != directory.Account {
 		return nil, c.missing(c.target)
@@ -143,6 +146,7 @@ func (c *call) listNothing() (*result, error) {
 	return &result{Empty: iamapi.EmptyList(absentLists[c.action].element), IsTruncated: new(false)}, nil
 }
 
+// noLoginProfile serves GetLoginProfile and DeleteLoginProfile. apus has no passwords, so no user has a login profile.
 func (c *call) noLoginProfile() (*result, error) {
 	return nil, iamapi.Errorf("NoSuchEntity", "The user %s has no login profile; the console takes an access key.", userName(c.target))
 }

@@ -36,6 +36,8 @@ const (
 	maxSubject     = 255 // as in OpenID Connect; a session does not keep a longer one
 )
 
+// validIssuer reports whether issuer can be the URL of an OIDC provider: an http or https URL in printable ASCII,
+// without user, query, fragment, escapes, wildcards or "..".
 func validIssuer(issuer string) bool {
 	u, err := url.Parse(issuer)
 	plain := !strings.ContainsFunc(issuer, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune("?#@*%\\", r) })
@@ -50,7 +52,8 @@ func isExposed(u *url.URL) bool {
 	return u.Scheme != "https" && !onLoopback
 }
 
-// providerName returns the name of the provider that the parameters name.
+// providerName returns the name of the record of the OIDC provider that a request is about. CreateOpenIDConnectProvider
+// gives it in the parameter Url, and the other actions in OpenIDConnectProviderArn.
 func (c *call) providerName() (string, error) {
 	if issuer := c.params.Get("Url"); c.action == "CreateOpenIDConnectProvider" {
 		if !validIssuer(issuer) {
@@ -68,7 +71,7 @@ func (c *call) providerName() (string, error) {
 	return iamapi.ProviderName(arn.Name), nil
 }
 
-// listParam returns a parameter that is a list.
+// listParam returns a list in Amazon's query format: the parameters <param>.member.1, <param>.member.2 and so on.
 func (c *call) listParam(param string) (list []string, err error) {
 	for i := 1; c.params.Has(param + ".member." + strconv.Itoa(i)); i++ {
 		list = append(list, c.params.Get(param+".member."+strconv.Itoa(i)))
@@ -83,7 +86,8 @@ func checkMembers(param string, list []string) error {
 	return nil
 }
 
-// listsIssuer reports whether the operator has named an issuer, or a prefix of its URL.
+// listsIssuer reports whether the option oidc_issuers has an issuer's URL, or a prefix of it that ends at a slash. The
+// entry "*" does not count.
 func (s *Service) listsIssuer(issuer string) bool {
 	return slices.ContainsFunc(s.issuers, func(prefix string) bool { return strings.HasPrefix(issuer+"/", strings.TrimSuffix(prefix, "/")+"/") })
 }
@@ -120,6 +124,7 @@ func (c *call) listProviders() (*result, error) {
 	return &result{OpenIDConnectProviderList: list}, err
 }
 
+// changeClientIDs serves AddClientIDToOpenIDConnectProvider and RemoveClientIDFromOpenIDConnectProvider.
 func (c *call) changeClientIDs() (*result, error) {
 	return c.update(func(r *directory.Record) error {
 		id := c.params.Get("ClientID")
@@ -134,6 +139,9 @@ func invalidToken(format string, args ...any) error {
 	return iamapi.Errorf("InvalidIdentityToken", format, args...)
 }
 
+// assumeRoleWithWebIdentity exchanges an OIDC ID token for a session of a role. The request need not be signed. The
+// token's issuer is contacted only if it is a provider of the role's account, so that a stranger cannot make the proxy
+// send requests to a URL of their choice.
 func (c *call) assumeRoleWithWebIdentity() (*result, error) {
 	raw := strings.TrimSpace(c.params.Get("WebIdentityToken"))
 	issuer := unverifiedIssuer(raw)
@@ -180,7 +188,9 @@ func (c *call) assumeRoleWithWebIdentity() (*result, error) {
 	return out, err
 }
 
-// trustsWebIdentity reports whether a trust policy allows a user of a provider an action on the target.
+// trustsWebIdentity reports whether the trust policy of the role c.target allows an action to the user of an OIDC
+// provider. The policy must name the provider as a federated principal, and its conditions can test the claims of the
+// user's token.
 func (c *call) trustsWebIdentity(trust *accesspolicy.Policy, action, provider string, claims webClaims) bool {
 	r := c.policyRequest("sts", c.target, accesspolicy.Principal{}, map[string][]string{"sts:rolesessionname": c.params["RoleSessionName"]})
 	others := r.Value

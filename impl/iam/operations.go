@@ -25,17 +25,22 @@ type Operations interface {
 // AddOperations adds actions to the service. The daemon calls it before the first request.
 func (s *Service) AddOperations(ops Operations) { s.operations = append(s.operations, ops) }
 
-// may reports whether the caller's ownership or policies allow an action.
+// may reports whether the caller's ownership or policies allow an action on a record, or on "*" if on is nil. A session
+// without a role may do nothing, as in findAccount.
 func (c *call) may(service, action string, on *directory.Record) bool {
 	r := c.policyRequest(service, on, c.caller.Principal, nil)
 	r.Action = action
 	return c.ownDecision(r) == accesspolicy.Allow && (!c.caller.claims.isSession() || c.caller.claims.Role.ID != "")
 }
 
+// mayOperate reports whether the caller may perform an action of ops; [Operations] has the rule.
 func (c *call) mayOperate(ops Operations, action string) bool {
 	return c.caller.Reseller || c.swiftAccount(ops.AdminAccount(), "") == c.caller.Account && c.may("apus", action, nil)
 }
 
+// getCallerIdentity serves GetCallerIdentity. Beyond Amazon's fields, it returns extensions for the console. Actions
+// has the listings and cluster operations that the caller may use, and KeyVersion changes when the caller's key is
+// revoked or replaced.
 func (c *call) getCallerIdentity() *result {
 	out := &result{Account: c.accountName(c.caller.Account), Arn: c.caller.ARN(), UserID: c.caller.Principal.Key, Owner: c.caller.Owner, Reseller: c.caller.Reseller}
 	out.KeyVersion = fmt.Sprint(c.caller.claims.KeyCreated, ".", c.caller.claims.KeyRevocations)
@@ -59,7 +64,8 @@ func (c *call) getCallerIdentity() *result {
 	return out
 }
 
-// operate runs an action that IAM and STS lack.
+// operate runs an action that IAM and STS lack, if one of the services from AddOperations has it. The result is that
+// service's, in JSON.
 func (c *call) operate() (*result, error) {
 	all := c.operations
 	i := slices.IndexFunc(all, func(ops Operations) bool { return slices.Contains(ops.Actions(), c.action) })

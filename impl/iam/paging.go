@@ -20,6 +20,7 @@ const (
 	maxMarker   = 2000
 )
 
+// pager returns a pager for the parameters Marker and MaxItems. otherwise is the page size if MaxItems is missing.
 func (c *call) pager(otherwise int) (*pager, error) {
 	limit, err := c.integer("MaxItems", otherwise, 1, maxPage)
 	marker := c.params.Get("Marker")
@@ -29,7 +30,8 @@ func (c *call) pager(otherwise int) (*pager, error) {
 	return &pager{after: marker, remaining: limit}, err
 }
 
-// includes reports whether the next item belongs to the page.
+// includes reports whether the item with a marker belongs to the page, and counts it if so. It must be called once for
+// each item, in the order of their markers. The first item that does not fit marks the page as truncated.
 func (p *pager) includes(marker string) bool {
 	if marker <= p.after {
 		return false
@@ -41,7 +43,7 @@ func (p *pager) includes(marker string) bool {
 	return true
 }
 
-// end adds to a result where the next page begins.
+// end sets IsTruncated in r and, if there are more items, the Marker at which the next page begins. It returns r.
 func (p *pager) end(r *result) *result {
 	if r.IsTruncated = &p.truncated; p.truncated {
 		r.Marker = p.last
@@ -49,7 +51,9 @@ func (p *pager) end(r *result) *result {
 	return r
 }
 
-// pageOf returns a page of a list that the target holds. Without MaxItems, that is all of it.
+// pageOf returns the requested page of items, a list that c.target holds, such as its keys or tags. It also returns a
+// result with IsTruncated and Marker set. Without MaxItems, the page has all items. A missing target is an error,
+// except for an account, which need not have a record.
 func pageOf[T any](c *call, items []T, markerOf func(T) string) ([]T, *result, error) {
 	p, err := c.pager(len(items))
 	if err == nil && !c.target.Exists() && c.target.Kind != directory.Account {
@@ -65,7 +69,8 @@ func pageOf[T any](c *call, items []T, markerOf func(T) string) ([]T, *result, e
 	return page, p.end(&result{}), err
 }
 
-// markerOf returns the marker of a record among those of its kind.
+// markerOf returns the marker of a record among those of its kind. It is the end of the record's object name: "alice"
+// for "user/AUTH_test/0/alice", and "AUTH_test" for "account/AUTH_test".
 func markerOf(r *directory.Record) string {
 	first := r.Name
 	if first.Name = ""; r.Kind == directory.Account {
@@ -74,7 +79,8 @@ func markerOf(r *directory.Record) string {
 	return strings.TrimPrefix(r.Name.String(), first.String())
 }
 
-// scan calls visit with each record of a kind that follows a marker, for as long as it returns true. It expects that for batch records.
+// scan calls visit with each record of like's kind and account that follows the marker after, in order, until visit
+// returns false. batch is the number of records that the caller expects to need, and so the size of the first read.
 func (c *call) scan(like directory.Name, after string, batch int, visit func(*directory.Record) bool) error {
 	if like.Kind == directory.Group {
 		return c.scanGroups(after, visit)
@@ -98,9 +104,13 @@ func (c *call) all(kind directory.Kind) (records []*directory.Record, err error)
 	return records, err
 }
 
-// fill returns the selected records of a kind that belong to a page. In a listing of several kinds, their markers have a prefix.
+// fill returns the records of like's kind for which selects is true and that belong to the page p, and advances p.
+//
+// A listing of several kinds calls fill for each, with a prefix for its markers, as in "role/admin" and "user/alice".
+// It must do so in the order of the prefixes. Other listings pass an empty prefix.
 func (c *call) fill(p *pager, like directory.Name, prefix string, selects func(*directory.Record) bool) (page []*directory.Record, err error) {
 	after, isWithin := strings.CutPrefix(p.after, prefix)
+	// Nothing of this kind belongs to the page if that is full, or if it begins in a later kind.
 	if p.truncated || !isWithin && p.after > prefix {
 		return nil, nil
 	} else if !isWithin {
@@ -115,6 +125,7 @@ func (c *call) fill(p *pager, like directory.Name, prefix string, selects func(*
 	return page, err
 }
 
+// inPath reports whether a record's path begins with the parameter PathPrefix.
 func (c *call) inPath(r *directory.Record) bool {
 	return strings.HasPrefix(r.Path, c.params.Get("PathPrefix"))
 }

@@ -16,9 +16,11 @@ const maxForecasts = 32
 
 var s3Resource = regexp.MustCompile(`^arn:aws:s3:::([\w.-]{3,255})(/|$)`)
 
-// getPermissions serves the extension GetPermissions, with which the console offers only what works. It returns those of ActionNames
-// that the policies refuse the caller on Resource or, with Prefix=true, on all resources that begin with it. It also returns the
-// caller's locations. For a user of another auth filter, whose rights come from ACLs, both lists are empty.
+// getPermissions serves GetPermissions, an extension with which the console offers only what will work. The parameter
+// ActionNames lists actions, as in "s3:GetObject s3:PutObject". The result has those that the policies are certain to
+// refuse the caller on Resource or, with Prefix=true, on all resources that begin with it. It also has the caller's
+// locations; see [accesspolicy.Rights.Locations]. For a user of another auth filter, whose rights come from ACLs, both
+// lists are empty.
 func (c *call) getPermissions() (*result, error) {
 	out, names, resource := &result{}, strings.Fields(c.params.Get("ActionNames")), c.params.Get("Resource")
 	if len(names) > maxForecasts {

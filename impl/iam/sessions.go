@@ -26,7 +26,8 @@ const (
 	maxOwnSession  = 36 * 60 * 60
 )
 
-// trust returns a trust policy, and the IDs that its principals have now.
+// trust validates the trust policy in a parameter, and returns its text and the value for Record.Trusted: the current
+// IDs of the users, roles and accounts that it names. Later ones with the same names are thus not trusted.
 func (c *call) trust(param string) (text string, ids []string, err error) {
 	text = c.params.Get(param)
 	p, err := accesspolicy.ParseTrust([]byte(text))
@@ -40,7 +41,8 @@ func (c *call) trust(param string) (text string, ids []string, err error) {
 	return text, ids, err
 }
 
-// accountID tells an account from a later one with its name. Unlike the ID of its record, it exists before the record does.
+// accountID returns an ID such as "AUTH_test/0", which tells an account from a later one with the same name. The ID of
+// the account's record would not do, because a trust policy can name an account that has no record yet.
 func accountID(account string, epoch int) string { return account + "/" + strconv.Itoa(epoch) }
 
 func (c *call) createRole() (_ *result, err error) {
@@ -79,13 +81,16 @@ func (c *call) updateTrust() (*result, error) {
 	})
 }
 
-// denied is the same whether or not the role exists.
+// denied returns the error for someone who may not assume the role in RoleArn. It is the same for a missing role, so
+// that it does not reveal which roles exist.
 func (c *call) denied(who string) error {
 	return iamapi.Errorf("AccessDenied", "%s is not authorized to perform sts:%s on %.200q. The role must exist, and its trust policy must allow that.",
 		who, c.action, c.params.Get("RoleArn"))
 }
 
-// findRole makes the role in the parameter RoleArn the target, if it and its account are active, and returns its trust policy.
+// findRole loads the role in the parameter RoleArn into c.target and its account into c.account, and returns its trust
+// policy. It returns nil and no error if the role or its account is missing, or the account is disabled. ownAccount is
+// the account for an ARN that names none.
 func (c *call) findRole(ownAccount string) (*accesspolicy.Policy, error) {
 	arn, ok := iamapi.ParseARN(c.params.Get("RoleArn"))
 	account := c.swiftAccount(arn.Account, ownAccount)
@@ -114,9 +119,12 @@ var (
 	amazonAccount = regexp.MustCompile(`^\d{12}$`)
 )
 
-// namesNoRole reports whether RoleArn is a placeholder, or a dummy for a client that insists on the ARN of a role at Amazon.
-// A misspelled or deleted role must not give the caller's own rights. So the account of a dummy has never existed,
-// and has a name that cannot be a misspelling of the caller's.
+// namesNoRole reports whether RoleArn only fills a parameter that the client insists on, so that the caller wants a
+// session with its own rights. That is true of an empty value, of a placeholder such as arn:xxx:xxx:xxx:xxxx, and of a
+// dummy with a 12-digit account, such as arn:aws:iam::123456789012:role/any.
+//
+// A misspelled or deleted role must not give the caller's own rights. An ARN is therefore a dummy only if its account
+// has never existed in IAM, and if the name of the caller's account does not have 12 digits too.
 func (c *call) namesNoRole() (bool, error) {
 	text := c.params.Get("RoleArn")
 	arn, ok := iamapi.ParseARN(text)
@@ -184,6 +192,8 @@ func (c *call) beginOwnSession(claims claims) (*result, error) {
 	return c.beginSession(claims, maxOwnSession)
 }
 
+// requestToAssume returns the question that policies are asked when the caller begins a session, with the condition
+// keys sts:ExternalId and sts:RoleSessionName. The resource is the role in c.target, or "*" if there is none.
 func (c *call) requestToAssume() *accesspolicy.Request {
 	values := map[string][]string{"sts:externalid": c.params["ExternalId"], "sts:rolesessionname": c.params["RoleSessionName"]}
 	return c.policyRequest("sts", c.target, c.caller.Principal, values)
@@ -196,20 +206,26 @@ func (c *call) deniedTags(who string) error {
 	return iamapi.Errorf("AccessDenied", "%s is not authorized to perform sts:%s on %s. Its trust policy must allow that.", who, tagSession, c.arn(c.target))
 }
 
-// mayAssume reports whether the trust policy names the caller for an action. If it names only the caller's account, or if that is not the role's,
-// the caller's own policies must allow it too.
+// mayAssume reports whether the caller may perform an action of STS on the role in c.target, whose trust policy is
+// trust. A Deny in that policy or in the caller's own refuses it. If the trust policy names the caller itself, and the
+// role is in the caller's account, that suffices. If it names only the caller's account, or the role is in another
+// account, the caller's own policies must allow the action too.
 func (c *call) mayAssume(trust *accesspolicy.Policy, action string) bool {
 	r := c.requestToAssume()
 	r.Action = action
 	own := c.ownDecision(r)
 	named, _ := trust.Decide(r) // an error denies
+	// Ask again without the caller's own names, to learn whether the policy trusts its whole account.
 	r.Principal = accesspolicy.Principal{Accounts: r.Principal.Accounts, Tags: r.Principal.Tags}
 	byAccount, _ := trust.Decide(r)
-	configured := c.caller.Rights == nil // the name of its account is one of its own
+	// For a user of tempauth or Keystone, the account's name is one of the user's own names. named is then also Allow
+	// if the policy names only the account.
+	configured := c.caller.Rights == nil
 	switch {
 	case named == accesspolicy.Deny || own == accesspolicy.Deny:
 		return false
 	case own == accesspolicy.Allow:
+		// An IAM user's account must be the one that had this name when the trust policy was stored.
 		return named == accesspolicy.Allow || byAccount == accesspolicy.Allow && (configured || slices.Contains(c.target.Trusted, accountID(c.caller.Account, c.caller.epoch)))
 	}
 	return named == accesspolicy.Allow && c.target.Account == c.caller.Account && (!configured || byAccount != accesspolicy.Allow)
@@ -217,7 +233,9 @@ func (c *call) mayAssume(trust *accesspolicy.Policy, action string) bool {
 
 var validSession = regexp.MustCompile(`^[\w+=,.@-]{1,64}$`)
 
-// beginSession returns the credentials of a session, in the target role if there is one. Nothing is stored.
+// beginSession returns the temporary credentials of a session, in the role c.target if there is one. claims says who
+// begins it, and maxSeconds limits the parameter DurationSeconds. Nothing is stored: the session token holds the sealed
+// claims. The session ends no later than the access key that began it expires.
 func (c *call) beginSession(claims claims, maxSeconds int) (*result, error) {
 	if err := assert.Check(!claims.isSession(), "a session does not begin another"); err != nil {
 		return nil, err

@@ -25,7 +25,9 @@ var (
 // tagNouns holds the kinds that can have tags, as the names of actions spell them.
 var tagNouns = map[directory.Kind]string{directory.User: "User", directory.Role: "Role", directory.Policy: "Policy", directory.Provider: "OpenIDConnectProvider"}
 
-// readTags reads the parameter Tags or TagKeys, if the action takes it. Any other must not satisfy a condition on them.
+// readTags reads the parameter Tags or TagKeys into c.tags and c.tagKeys, if the action's traits t say that it takes
+// one. For other actions it ignores them, so that a client cannot satisfy a policy's condition by adding tags that have
+// no effect.
 func (c *call) readTags(t traits) error {
 	var tags []iamapi.Tag
 	for i := 1; t.has(takesTags|takesKeys) && i <= maxTags+1; i++ {
@@ -80,7 +82,8 @@ func withTags(tags, more []iamapi.Tag) []iamapi.Tag {
 	return tags
 }
 
-// tagValue returns the values of a condition key for the tags of the request, or of the record that it is about, which may be nil.
+// tagValue returns the values of a condition key about tags. aws:TagKeys and aws:RequestTag/KEY describe the request,
+// and keys such as aws:ResourceTag/KEY describe the record on, which may be nil. Any other key has no values.
 func (c *call) tagValue(key string, on *directory.Record) []string {
 	switch prefix, name, _ := strings.Cut(key, "/"); {
 	case key == accesspolicy.TagKeys:
@@ -93,7 +96,7 @@ func (c *call) tagValue(key string, on *directory.Record) []string {
 	return nil
 }
 
-// changeTags serves the actions Tag and Untag.
+// changeTags serves TagUser and UntagUser, and their counterparts for roles, policies and providers.
 func (c *call) changeTags() (*result, error) {
 	return c.update(func(r *directory.Record) error {
 		if strings.HasPrefix(c.action, "Tag") {

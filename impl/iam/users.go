@@ -9,6 +9,7 @@ import (
 	"apus/impl/s3/iamapi"
 )
 
+// createUser serves CreateUser. It refuses the name of a tempauth user, since both would be called ACCOUNT:USER.
 func (c *call) createUser() (*result, error) {
 	if name := c.accountName(c.account.Account) + ":" + c.target.Name.Name; c.fingerprint(name) != "" {
 		return nil, iamapi.Errorf("EntityAlreadyExists", "The user %s is defined in the proxy's configuration; choose another name.", name)
@@ -16,7 +17,9 @@ func (c *call) createUser() (*result, error) {
 	return c.create("AIDA", directory.Record{})
 }
 
-// updateUser takes the extension Status.
+// updateUser serves UpdateUser, which changes a user's path or, with the extension Status, disables or enables the
+// user. Disabling also ends the tokens of the user's keys for good. A new path changes the ARN, so the caller needs the
+// right on the new ARN too.
 func (c *call) updateUser() (*result, error) {
 	if name := c.params.Get("NewUserName"); name != "" && name != c.params.Get("UserName") {
 		return nil, iamapi.Errorf("NotImplemented", "apus cannot rename a user, because keys and policies refer to its name; create the user %.64q instead.", name)
@@ -35,7 +38,8 @@ func (c *call) updateUser() (*result, error) {
 // MaxKeys limits the access keys of a user.
 const MaxKeys = 2
 
-// newKey returns a key with the extensions AccessKeyId, SecretAccessKey and Expiration applied.
+// newKey returns a new access key, without storing it. It is random and does not expire, unless the client has used the
+// extensions AccessKeyId, SecretAccessKey or Expiration.
 func (c *call) newKey() (k directory.AccessKey, err error) {
 	id, secret, expires := c.params.Get("AccessKeyId"), c.params.Get("SecretAccessKey"), c.params.Get("Expiration")
 	k = directory.AccessKey{ID: cmp.Or(id, newID(iamapi.KeyPrefix)), Secret: cmp.Or(secret, newSecret()), Created: c.now()}
@@ -73,7 +77,9 @@ func (c *call) createKey() (*result, error) {
 	})
 }
 
-// addKey points the record of a key at the target, and then has commit add the key to the target's record.
+// addKey gives c.target the key k, and returns the result that shows its secret. It first writes the key's own record,
+// which only points to the target. It then calls commit, which must apply add to the target's record and store that.
+// The key works only after this second write, so a failure in between leaves nothing usable.
 func (c *call) addKey(k directory.AccessKey, commit func(add func(*directory.Record) error) error) (*result, error) {
 	if err := c.claimKey(k.ID); err != nil {
 		return nil, err
@@ -106,6 +112,9 @@ const claimTime = time.Minute
 // chosenKey is the ID in the record of a key whose name a client has chosen, even if it looks generated.
 const chosenKey = "chosen"
 
+// claimKey writes the record of the access key id, which names c.target as its holder. A name that the client has
+// chosen may have a record for another holder. claimKey takes that over only if the other holder lacks the key, and the
+// record is at least claimTime old.
 func (c *call) claimKey(id string) error {
 	name, holder := directory.Name{Kind: directory.Key, Name: id}, cacheKey(c.target.Name)
 	if id != c.params.Get("AccessKeyId") { // it is new and random
@@ -125,7 +134,8 @@ func (c *call) claimKey(id string) error {
 	return err
 }
 
-// holds reports whether a user of an account that has not been deleted has a key.
+// holds reports whether the user holder has the access key id. The users of a deleted account keep their records, but
+// hold no keys.
 func (c *call) holds(holder directory.Name, id string) (bool, error) {
 	r, err := c.store.Get(c.ctx, holder)
 	if err != nil || findKey(r, id) == nil || r.Kind == directory.Account {
@@ -135,8 +145,9 @@ func (c *call) holds(holder directory.Name, id string) (bool, error) {
 	return account.Generation == r.Epoch, err
 }
 
-// releaseKey deletes the record of a generated key that has been deleted. That of a chosen key stays, because
-// another request may be creating the key again. A record without its key gives no right.
+// releaseKey cleans up after a key has been removed from its user, by deleting the key's own record. If a client has
+// chosen the key's name, the record stays, because another request may be creating that key again. Errors are ignored,
+// since the record alone gives no right.
 func (c *call) releaseKey(id string) {
 	if !iamapi.IsGenerated(id) {
 		return
@@ -157,7 +168,8 @@ func describeKey(holder *directory.Record, k directory.AccessKey) iamapi.AccessK
 	return out
 }
 
-// listKeys takes the extension SecretDigest; see iamapi.SecretDigest.
+// listKeys serves ListAccessKeys. With the extension SecretDigest, a client can find out whether a key has a certain
+// secret, without either side sending it; see iamapi.SecretDigest.
 func (c *call) listKeys() (*result, error) {
 	var keys []iamapi.AccessKey
 	for _, k := range c.target.Keys {
@@ -170,7 +182,9 @@ func (c *call) listKeys() (*result, error) {
 	return out, err
 }
 
-// changeKey changes the key in the parameter AccessKeyId. Root cannot take its own last lasting key.
+// changeKey applies change to the target's key that the parameter AccessKeyId names. It keeps root from disabling or
+// deleting its last active key that does not expire, which would lock the account out. An administrator in tempauth or
+// Keystone may do so.
 func (c *call) changeKey(change func(*directory.Record, *directory.AccessKey) error) (*result, error) {
 	lasts := func(k directory.AccessKey) bool { return !k.Disabled && k.Expires.IsZero() }
 	return c.update(func(r *directory.Record) error {
@@ -187,6 +201,7 @@ func (c *call) changeKey(change func(*directory.Record, *directory.AccessKey) er
 	})
 }
 
+// updateKey serves UpdateAccessKey. Disabling a key also ends its sessions and Swift tokens for good.
 func (c *call) updateKey() (*result, error) {
 	if c.params.Get("Status") == "" {
 		return nil, invalid("Status", "", "Active or Inactive")

@@ -15,6 +15,8 @@ import (
 
 const maxVersions = 5
 
+// defaultVersion returns the version of a managed policy that is in force. It is stored in the record's own fields, and
+// not in Versions.
 func defaultVersion(r *directory.Record) directory.Version {
 	return directory.Version{Number: r.Generation + 1, Document: r.Document, Created: cmp.Or(r.Updated, r.Created)}
 }
@@ -33,6 +35,7 @@ func removeVersion(list []directory.Version, v directory.Version) []directory.Ve
 	return slices.DeleteFunc(list, func(other directory.Version) bool { return other.Number == v.Number })
 }
 
+// setDefault makes v the default version of the policy r, and moves the previous default to r.Versions.
 func setDefault(r *directory.Record, v directory.Version) {
 	r.Versions = removeVersion(versionsOf(r), v)
 	slices.SortFunc(r.Versions, func(a, b directory.Version) int { return cmp.Compare(a.Number, b.Number) })
@@ -74,7 +77,7 @@ func (c *call) createPolicyVersion() (*result, error) {
 	return out, err
 }
 
-// getPolicyVersion returns the default version if VersionId is missing.
+// getPolicyVersion serves GetPolicyVersion. Without VersionId, it returns the default version.
 func (c *call) getPolicyVersion() (*result, error) {
 	c.params.Set("VersionId", cmp.Or(c.params.Get("VersionId"), versionID(defaultVersion(c.target))))
 	v, err := c.findVersion(c.target)
@@ -102,6 +105,7 @@ func (c *call) deletePolicyVersion() (*result, error) {
 }
 
 func (c *call) listPolicyVersions() (*result, error) {
+	// Pages are sorted by marker, so a higher version number must give a lower marker.
 	newestFirst := func(v directory.Version) string { return fmt.Sprint(math.MaxInt32 - v.Number) }
 	versions, out, err := pageOf(c, versionsOf(c.target), newestFirst)
 	out.Versions = &iamapi.List[iamapi.PolicyVersion]{}

@@ -58,8 +58,8 @@ type MergeShardRanges struct{ Ranges []broker.ShardRange }
 // GetShardRanges requests all shard ranges of a container.
 type GetShardRanges struct{}
 
-// Versions requests the versions of the databases with these hashes. A hash that is not in the request's
-// partition has its own and a slash before it.
+// Versions requests the versions of the databases with these hashes. An element is "<hash>" for a database in the
+// request's partition, and "<partition>/<hash>" for one in another partition of the device.
 type Versions struct{ Hashes []string }
 
 // Unknown is an operation of a newer Swift.
@@ -114,6 +114,8 @@ type arguments struct {
 	err  error
 }
 
+// call parses the arguments of the operation op. It returns an error only if op is not a string; an invalid argument
+// sets a.err.
 func (a *arguments) call(op json.RawMessage) (Call, error) {
 	if err := json.Unmarshal(op, &a.op); err != nil {
 		return nil, invalid("the operation must be text, not %.40q", op)
@@ -148,6 +150,8 @@ func (a *arguments) call(op json.RawMessage) (Call, error) {
 	return Unknown{a.op}, nil
 }
 
+// sync parses the arguments of "sync", whose order the package comment shows. The metadata is a string that contains
+// JSON.
 func (a *arguments) sync() Sync {
 	s := Sync{
 		Point: a.number(0), Hash: a.text(1), ID: a.text(2),
@@ -169,6 +173,7 @@ func (a *arguments) sync() Sync {
 	return s
 }
 
+// fail records that argument i is not what want describes, unless an error has been recorded before.
 func (a *arguments) fail(i int, want string) {
 	if a.err == nil {
 		got := "nothing"
@@ -236,7 +241,8 @@ func (a *arguments) points(i int) []broker.SyncPoint {
 	return points
 }
 
-// hashes returns argument i as a list of database hashes.
+// hashes returns argument i as a list of database hashes. Each has 32 hexadecimal digits, and may follow
+// "<partition>/".
 func (a *arguments) hashes(i int) []string {
 	var hashes []string
 	a.decodeList(i, maxHashes, &hashes)
@@ -267,8 +273,8 @@ func isFileName(name string) bool {
 	return name != "" && name != "." && name != ".." && !strings.ContainsAny(name, "/\x00")
 }
 
-// dbName returns argument i as the name of a database file: the hash, an optional epoch, and
-// ".db".
+// dbName returns argument i as the name of a file of the call's database: "<hash>.db" or, for a file that sharding has
+// created, "<hash>_<epoch>.db", where the epoch is a timestamp.
 func (a *arguments) dbName(i int) string {
 	name := a.fileName(i)
 	base, isDB := strings.CutSuffix(name, ".db")

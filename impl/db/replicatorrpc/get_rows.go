@@ -12,12 +12,12 @@ import (
 	"apus/impl/web"
 )
 
-// GetRows requests a page of the rows that the caller's replica may lack, from the file that the
-// server's replica cleaves. The sharder needs them to fill a shard from a majority of replicas.
+// GetRows is the call with which a sharder fills a shard from a majority of the container's replicas, and not only from
+// its own. It requests a page of the rows that the caller's replica may lack. The server reads them from the file that
+// its own sharder cleaves (copies into shards); see broker.ContainerTx.ViewSource.
 //
-// The server first merges Ranges, so that it redirects later updates of those rows to the shard.
-// Every response has [AcceptHeader]. The status is 200 with a list of rows, 404 if there is no
-// replica, or 503.
+// The server first merges Ranges, so that it redirects later updates of those rows to the shard. Every response has
+// [AcceptHeader]. The status is 200 with a list of rows, 404 if there is no replica, or 503.
 type GetRows struct {
 	Ranges []broker.ShardRange
 	RowQuery
@@ -34,6 +34,8 @@ type RowQuery struct {
 // MaxRowsPage is the largest limit of a RowQuery.
 const MaxRowsPage = 10000
 
+// getRows parses the arguments of "get_rows": a list of shard ranges, and a RowQuery. The query may have 64 bytes for
+// each of maxPoints sync points.
 func (a *arguments) getRows() GetRows {
 	call := GetRows{Ranges: a.shardRanges(0)}
 	if len(a.list) < 2 || len(a.list[1]) > maxPoints<<6 || json.Unmarshal(a.list[1], &call.RowQuery) != nil ||
@@ -43,6 +45,16 @@ func (a *arguments) getRows() GetRows {
 	return call
 }
 
+// getRows responds to a [GetRows] call. c is nil on an account server.
+//
+// The status tells the calling sharder whether this device counts toward the majority that it must read:
+//   - 200 carries the rows, and counts.
+//   - 404 means that the device has no replica. It counts too, because the device has no rows that the shard could
+//     miss.
+//   - 503 means that the device may have rows but cannot return them, and does not count.
+//
+// A replica that the replicator has hidden in order to remove it (see store.Database.RemoveIf) looks missing. It gets
+// 503 nevertheless, because it still has its rows, and is restored if the removal is called off.
 func (s *Server) getRows(ctx context.Context, c *store.Container, call GetRows) (*web.Response, error) {
 	if c == nil {
 		return nil, invalid("get_rows is for containers")
@@ -57,10 +69,15 @@ func (s *Server) getRows(ctx context.Context, c *store.Container, call GetRows) 
 			s.host.Log.Warn("Cannot read rows for the sharder", "db", c.File(), "error", err.Error())
 		}
 	}
+	// The header shows that this server knows "get_rows". A server that does not, such as Python Swift's, responds with
+	// 400 or 500 and without the header, and the caller then goes on without that server's rows.
 	resp.Header.Set(AcceptHeader, "yes")
 	return resp, nil
 }
 
+// read merges the call's shard ranges into c, and then returns the requested page of rows as a JSON list. It leaves out
+// what the caller already has: all rows if the two files have the same hash, and otherwise the rows up to the caller's
+// sync point for this replica.
 func (call GetRows) read(ctx context.Context, c *store.Container) ([]byte, error) {
 	if len(call.Ranges) > 0 {
 		if err := c.MergeRemoteShardRanges(ctx, call.Ranges, "get_rows"); err != nil {

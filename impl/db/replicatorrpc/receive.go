@@ -18,6 +18,8 @@ import (
 // Headers for sending files without rsync. In the response to "rsync_then_merge", IDHeader has the
 // new ID of the receiver's replica.
 const (
+	// AcceptHeader in a response to "sync" says that the server accepts files by REPLICATE. In a response to
+	// "get_rows", it says that the server knows that call.
 	AcceptHeader = "X-Backend-Accept-Database"
 	IDHeader     = "X-Backend-Database-Id"
 )
@@ -29,7 +31,7 @@ const PartSuffix = ".part"
 // fsync within the sender's timeout.
 const syncEvery = 32 << 20
 
-// HasFile reports whether the body of a request is a file.
+// HasFile reports whether the body of a REPLICATE request is a database file, rather than a call in JSON.
 func HasFile(req *web.Request) bool {
 	_, isFile := req.Header[IDHeader]
 	return isFile
@@ -73,6 +75,7 @@ func (s *Server) receive(device, id string, req *web.Request) (*web.Response, er
 	return resp, nil
 }
 
+// write copies the body of a request into a new file, makes the file durable, and returns its MD5 in hexadecimal.
 func (s *Server) write(name string, req *web.Request) (sum string, err error) {
 	f, err := s.host.FS.OpenFile(name, host.ReadWrite|host.Create|host.Exclusive, 0o600)
 	if err != nil {

@@ -105,6 +105,8 @@ func (s *Server) Serve(ctx context.Context, device, partition, hash string, req 
 	return s.handle(ctx, device, partition, hash, body)
 }
 
+// handle parses the body of a call and dispatches it. The calls that deal with a missing database themselves are served
+// here, and the others by run.
 func (s *Server) handle(ctx context.Context, device, partition, hash string, body []byte) (*web.Response, error) {
 	call, err := Parse(body, hash)
 	if err != nil {
@@ -155,7 +157,8 @@ func (s *Server) database(device, partition, hash string) (d Database, c *store.
 	return s.pool.AccountFile(file), nil
 }
 
-// versions responds with the versions of the given databases, without opening them in SQLite.
+// versions responds with the versions of the given databases, without opening them in SQLite. The version is "" for a
+// database that is missing, has unmerged rows or cannot be read. See [Versions] for the form of hashes.
 func (s *Server) versions(device, partition string, hashes []string) (*web.Response, error) {
 	out := make([]string, len(hashes))
 	for i, hash := range hashes {
@@ -175,9 +178,9 @@ func (s *Server) versions(device, partition string, hashes []string) (*web.Respo
 	return web.Text(http.StatusOK, string(text), "application/json"), nil
 }
 
-// fileResponse returns the response to a file operation that ended with err. A file that did
-// not become the database is removed: its sender either sends it again or never returns, as
-// when another node was faster.
+// fileResponse returns the response to "complete_rsync" or "rsync_then_merge", given the operation's error. After a
+// failure it removes the received file from tmp, because no later call will use it: the sender either sends the file
+// again, or no longer needs to, as when another node has supplied the database first.
 func (s *Server) fileResponse(file string, err error) (*web.Response, error) {
 	if err != nil {
 		_ = s.host.FS.Remove(file) // otherwise the replicator eventually removes it
@@ -194,6 +197,9 @@ func (s *Server) fileResponse(file string, err error) (*web.Response, error) {
 
 // run handles a call on a database that must exist. c is the same database if it is a
 // container, and otherwise nil.
+//
+// If the database is missing, the status is 404, which makes a replicator send its whole file. If it is only hidden
+// while its removal is being decided, the status is 503; see "Replicas being removed" in the package comment.
 func (s *Server) run(ctx context.Context, d Database, c *store.Container, call Call) (*web.Response, error) {
 	if exists, err := d.Exists(ctx); err != nil {
 		return nil, err
@@ -233,6 +239,7 @@ func (s *Server) run(ctx context.Context, d Database, c *store.Container, call C
 	return web.NewResponse(http.StatusAccepted), nil
 }
 
+// shardRanges responds to "get_shard_ranges" with a JSON list, which is [] rather than null if there are none.
 func shardRanges(ctx context.Context, c *store.Container) (*web.Response, error) {
 	ranges, err := c.AllShardRanges(ctx)
 	if err != nil {

@@ -71,6 +71,7 @@ func ParseShardRanges(text []byte) ([]broker.ShardRange, error) {
 	return out, nil
 }
 
+// into validates s and stores it in r, with defaults for the optional fields that s lacks.
 func (s *shardJSON) into(r *broker.ShardRange) error {
 	if s.Name == nil || s.Timestamp == nil || s.Lower == nil || s.Upper == nil || s.ObjectCount == nil || s.BytesUsed == nil {
 		return invalid("a shard range lacks one of name, timestamp, lower, upper, object_count and bytes_used")
@@ -96,13 +97,15 @@ func (s *shardJSON) into(r *broker.ShardRange) error {
 	if s.State != nil {
 		r.State = *s.State
 	}
+	// Swift numbers the states in steps of 10.
 	if r.State%10 != 0 || r.State < broker.ShardFound || r.State > broker.ShardShrunk {
 		return invalid("Invalid state %d", r.State)
 	}
 	return s.normalizeTimes(r)
 }
 
-// normalizeTimes normalizes the timestamps, which must not have an offset.
+// normalizeTimes copies the optional timestamps of s into r, and then rewrites all timestamps of r in Swift's normal
+// form, such as "1700000000.00000". A timestamp with an offset is an error.
 func (s *shardJSON) normalizeTimes(r *broker.ShardRange) error {
 	if s.MetaTimestamp != nil {
 		r.MetaTimestamp = *s.MetaTimestamp

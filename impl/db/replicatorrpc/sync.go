@@ -39,15 +39,18 @@ func (s *Server) sync(ctx context.Context, d Database, c *store.Container, call 
 	if err != nil {
 		return nil, err
 	}
+	// The caller's creation time is merged only if this replica already has all the caller's rows. The health check
+	// takes an old creation time as evidence that the rows of a quarantined database have been restored.
 	created := info.CreatedAt
 	if call.Hash == info.Hash || point >= call.Point {
-		created = call.CreatedAt // a replica takes an older creation time only with the rows
+		created = call.CreatedAt
 	}
 	if info.CreatedAt != created || info.PutTimestamp != call.PutTimestamp || info.DeleteTimestamp != call.DeleteTimestamp {
 		if err := d.MergeTimestamps(ctx, timestampOrZero(created), timestampOrZero(call.PutTimestamp), timestampOrZero(call.DeleteTimestamp)); err != nil {
 			return nil, err
 		}
 	}
+	// Equal hashes mean equal rows, so the sync point can advance without a transfer.
 	if call.Hash == info.Hash && point < call.Point {
 		point = call.Point
 		if err := d.MergeSyncs(ctx, []broker.SyncPoint{{RemoteID: call.ID, SyncPoint: point}}, true); err != nil {
@@ -69,8 +72,10 @@ func (s *Server) sync(ctx context.Context, d Database, c *store.Container, call 
 	return web.Text(http.StatusOK, string(text), "text/html; charset=UTF-8"), nil
 }
 
-// Adopt merges the metadata, timestamps and policy of another replica of a container, but no sync point.
+// Adopt merges the metadata, timestamps and policy of another replica into the container c, as a "sync" call would. It
+// records no sync point, because it receives none of that replica's rows.
 func (s *Server) Adopt(ctx context.Context, c *store.Container, other Sync) error {
+	// These values keep sync from concluding that c has the other replica's rows.
 	other.Point, other.Hash = math.MaxInt64, ""
 	resp, err := s.sync(ctx, c, c, other)
 	if err == nil {
@@ -79,7 +84,8 @@ func (s *Server) Adopt(ctx context.Context, c *store.Container, other Sync) erro
 	return err
 }
 
-// policyWins reports whether the caller's policy should replace the local one.
+// policyWins serves replicas of a container that disagree about its storage policy. It reports whether the caller's
+// policy should replace the local one, which info describes. broker.ComparePolicy has the rules.
 func (s Sync) policyWins(info *broker.ReplicationInfo) bool {
 	if s.Policy == nil || info.ContainerReplication == nil || s.Policy.Index == info.Policy {
 		return false

@@ -25,6 +25,7 @@ const (
 // ErrSealed means that no secret of a keyring has sealed a value for its purpose.
 var ErrSealed = errors.New("it was sealed with another secret, or is damaged")
 
+// aead returns the cipher for one sealed value, with a key derived as [Keyring] describes.
 func aead(secret, salt []byte, purpose string) cipher.AEAD {
 	key, _ := hkdf.Key(sha256.New, secret, salt, purpose, 32) // none of these fails with these sizes
 	block, _ := aes.NewCipher(key)

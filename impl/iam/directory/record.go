@@ -122,10 +122,11 @@ type Version struct {
 // Exists reports whether the record has been created, and not deleted.
 func (r *Record) Exists() bool { return r.ID != "" }
 
-// Delete marks the record as deleted.
+// Delete marks the record as deleted, by clearing all but its name. It increases Generation, so that a later account of
+// the same name does not inherit the users, roles and policies of this one.
 func (r *Record) Delete() { *r = Record{Name: r.Name, Generation: r.Generation + 1} }
 
-// Child returns the name of a record in the account r.
+// Child returns the name of a record in the account r, in the account's current epoch.
 func (r *Record) Child(kind Kind, name string) Name { return Name{kind, r.Account, r.Generation, name} }
 
 // Sibling returns the name of another record in the same account.

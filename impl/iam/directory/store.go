@@ -54,6 +54,8 @@ func (s Store) Request(method string, p swift.Path) *web.Request {
 	return r.PreAuthorized(method, r.Path, source)
 }
 
+// request returns a request for the object that holds a record. It is marked as unlisted, so that object servers do not
+// update the container: swap writes the rows itself.
 func (s Store) request(method, object string) *web.Request {
 	r := s.Request(method, swift.Path{Account: swift.IdentitiesAccount, Container: s.Container, Object: object})
 	if swift.SetPolicyIndex(r.Header, 0); object != "" {
@@ -69,7 +71,8 @@ type stored struct {
 	at   swift.Timestamp
 }
 
-// Get returns a record, which may not exist.
+// Get reads a record from a majority of its replicas. A missing record is no error: the result then has the name, and
+// its Exists method reports false.
 func (s Store) Get(ctx context.Context, name Name) (*Record, error) {
 	r, err := s.read(ctx, name.String())
 	if !r.Exists() {
@@ -78,6 +81,8 @@ func (s Store) Get(ctx context.Context, name Name) (*Record, error) {
 	return &r.Record, err
 }
 
+// read is like Get, but takes the name of the record's object. It also returns the object's ETag and timestamp, which
+// swap needs.
 func (s Store) read(ctx context.Context, object string) (r stored, err error) {
 	req := s.request(http.MethodGet, object)
 	info.RequireMajority(req)
@@ -109,10 +114,14 @@ type attempt struct {
 	err       error // of the write
 }
 
-// Update applies change to the current record, which may not exist, and returns the result. change may be called several times.
-// If it refuses, Update returns its error. The state on which it has refused is then certain too.
+// Update reads a record, which may not exist, applies change to it, writes it back unless another request has written
+// it meanwhile, and returns the result. It retries after a conflict, so change may be called several times.
 //
-// A write that races with another can get 503 in a healthy cluster. Update then finds out from Record.Writes whether it took effect.
+// If change returns an error, a refusal, Update returns that error. It first writes the record back unchanged, because
+// a failed write may have left the state that was refused on a minority of the replicas, where it could still be lost.
+//
+// A write that races with another can get 503 in a healthy cluster, and may or may not have taken effect. Each change
+// therefore adds a random ID to Record.Writes, in which the next attempt looks for it.
 func (s Store) Update(ctx context.Context, name Name, change func(*Record) error) (*Record, error) {
 	object := name.String()
 	var unknown []attempt
@@ -126,7 +135,9 @@ func (s Store) Update(ctx context.Context, name Name, change func(*Record) error
 		}
 		a, next := attempt{}, old.clone()
 		if i := slices.IndexFunc(unknown, func(a attempt) bool { return slices.Contains(old.Writes, a.id) }); i >= 0 {
-			// It may be on a minority, so the record is written again. change sees the winner's input last, for the results that it keeps.
+			// An earlier attempt has taken effect, but perhaps only on a minority, so the record is written again as it
+			// was read. The caller may keep results from its last call of change, so change is called once more with
+			// that attempt's input.
 			a, old.Record = unknown[i], *unknown[i].old
 			_ = change(old.clone())
 		} else if len(unknown) > 0 && next.hasForgotten(unknown[0].old) {
@@ -150,6 +161,8 @@ func (s Store) Update(ctx context.Context, name Name, change func(*Record) error
 	return nil, errConflict
 }
 
+// newAttempt applies change to a copy of old, and adds the attempt's ID to the copy's Writes, dropping the oldest ID if
+// that is full. If change refuses, the attempt writes old back unchanged; see Update.
 func newAttempt(old *Record, change func(*Record) error) attempt {
 	a := attempt{id: rand.Uint64(), old: old, next: old.clone()}
 	if a.refusal = change(a.next); a.refusal != nil {
@@ -162,7 +175,8 @@ func newAttempt(old *Record, change func(*Record) error) attempt {
 	return a
 }
 
-// hasForgotten reports whether Writes may lack some of the changes since an earlier version.
+// hasForgotten reports whether r may have been changed so often since the version earlier that some of the changes have
+// dropped out of Writes. An attempt whose ID is missing there may then have taken effect nevertheless.
 func (r *Record) hasForgotten(earlier *Record) bool {
 	return len(r.Writes) >= maxWrites && !slices.Contains(earlier.Writes, r.Writes[0])
 }
@@ -174,10 +188,11 @@ func (r *Record) clone() *Record {
 	return &out
 }
 
-// swap replaces the record old, and updates its row in the listing.
+// swap replaces the record old with next, and returns errConflict if another request has changed it since it was read.
+// If that creates or deletes the record, swap also updates its row in the container's listing.
 //
-// A new record gets its row first, so that a listing never lacks a record that exists. That row can lose to the one of a
-// concurrent deletion, so it is written again afterwards, with the record's own timestamp.
+// A new record gets its row first, so that a listing never lacks a record that exists. That row can lose to the row of
+// a concurrent deletion, so it is written again afterwards, with the record's own timestamp.
 func (s Store) swap(ctx context.Context, object string, old stored, next *Record) error {
 	creates, deletes := !old.Exists() && next.Exists(), old.Exists() && !next.Exists()
 	if creates && next.Kind != Key { // no action lists keys
@@ -207,7 +222,8 @@ func (s Store) timestampAfter(t swift.Timestamp) swift.Timestamp {
 	return swift.NewTimestamp(t.Ticks()+1, 0)
 }
 
-// writeIfUnchanged sends a PUT or DELETE, and returns its timestamp if the response has one. It returns errConflict unless the object is still old.
+// writeIfUnchanged sends a PUT or DELETE on the condition that the object is still as it was when old was read, and
+// returns errConflict if it is not. Otherwise it returns the write's timestamp, if the response has one.
 func (s Store) writeIfUnchanged(ctx context.Context, req *web.Request, old stored) (at swift.Timestamp, err error) {
 	req.Header.Set(swift.BackendPrechecked, "true")
 	req.Header.Set(swift.BackendUseReserve, "true") // a full cluster can still revoke a key
@@ -261,8 +277,9 @@ func (s Store) putRow(ctx context.Context, object string, at swift.Timestamp, de
 	return q.Store(ctx, rows.Row{Name: object, At: at, Value: "application/octet-stream", Deleted: deleted})
 }
 
-// List returns those that exist of the next limit records after marker, among all of like's kind and account.
-// It also returns the marker for the next page, or "" after the last.
+// List returns a page of the records that have the kind, account and epoch of like. It reads the next limit names after
+// marker and drops those whose record does not exist, so a page can be short or empty without being the last. next is
+// the marker for the following page, or "" after the last.
 func (s Store) List(ctx context.Context, like Name, marker string, limit int) (records []*Record, next string, err error) {
 	like.Name = ""
 	prefix := like.String()
