@@ -83,7 +83,8 @@ func (a Admin) Run(ctx context.Context, action string, params url.Values, _ stri
 	return struct{}{}, j.deleteTarget(ctx, t)
 }
 
-// deleteTarget marks a target as removed, unless it has a backlog.
+// deleteTarget marks a target as removed, unless it has a backlog. The record stays, without the secrets, because the
+// rules of buckets may still name the target.
 func (j *Journal) deleteTarget(ctx context.Context, t Target) error {
 	r, _, err := j.report(ctx, t)
 	switch {
@@ -108,6 +109,7 @@ type TargetDetails struct {
 	CA                     string
 }
 
+// putTarget registers or replaces a target, and returns its settings without the secrets.
 func (j *Journal) putTarget(ctx context.Context, name string, params url.Values) (any, error) {
 	t, err := j.parseTarget(ctx, name, params)
 	if err == nil {
@@ -116,6 +118,7 @@ func (j *Journal) putTarget(ctx context.Context, name string, params url.Values)
 	return t.settings(), err
 }
 
+// targetChanges is the dry run of putTarget. It returns the names of the settings that would change, such as "url".
 func (j *Journal) targetChanges(ctx context.Context, name string, params url.Values) (changes []string, err error) {
 	t, err := j.parseTarget(ctx, name, params)
 	if err != nil {
@@ -134,7 +137,8 @@ func (j *Journal) targetChanges(ctx context.Context, name string, params url.Val
 	return sorted(changes), err
 }
 
-// parseTarget returns the target in the parameters of PutTarget, if the cluster can have it.
+// parseTarget builds a target from the parameters of PutTarget. It returns an error if they are invalid, or if
+// admitTarget refuses the name.
 func (j *Journal) parseTarget(ctx context.Context, name string, params url.Values) (Target, error) {
 	t := Target{Name: name, URL: params.Get("Url"), Token: params.Get("Token"), CA: params.Get("Ca")}
 	t.Replicates = t.Type() == target.Store
@@ -179,7 +183,8 @@ func (t *Target) setLimits(limit, rate string) (err error) {
 	return nil
 }
 
-// admitTarget returns an error if a name is that of a new target, and the cluster cannot have one now.
+// admitTarget checks that a target may be registered under a name. A name cannot change between events and replication,
+// even after its target was removed, and a new target must not exceed MaxTargets.
 func (j *Journal) admitTarget(ctx context.Context, name string, replicates bool) error {
 	all, err := j.targets(ctx)
 	if slices.ContainsFunc(all, func(t Target) bool { return t.Name == name && t.Replicates != replicates }) { // rules may still name it
@@ -195,7 +200,9 @@ func (j *Journal) admitTarget(ctx context.Context, name string, replicates bool)
 	return nil
 }
 
-// storeTarget stores a target, and sets its Moved.
+// storeTarget writes the record of a target. If an S3 store gets another address or access key, it sets t.Moved to the
+// current time, because earlier copies may not be in the store that the target now leads to. Otherwise Moved keeps its
+// stored value.
 func (j *Journal) storeTarget(ctx context.Context, t *Target) error {
 	_, err := j.directory().Update(ctx, recordOf(t.Name), func(r *directory.Record) error {
 		old, _ := targetOf(r) // a damaged one can be replaced
@@ -210,6 +217,8 @@ func (j *Journal) storeTarget(ctx context.Context, t *Target) error {
 	return err
 }
 
+// listTargets returns a fresh report for each target. It includes a removed target of replication that still has a
+// backlog.
 func (j *Journal) listTargets(ctx context.Context) ([]Report, error) {
 	targets, err := j.targets(ctx)
 	reports := []Report{}
@@ -232,7 +241,9 @@ type Discarded struct {
 	Before string `json:",omitempty"`
 }
 
-// discard removes one page, so that no request takes long. The first call fixes the end.
+// discard removes one page of a target's backlog, so that no request takes long. The client repeats the call with the
+// Before of the last result, until that is empty. Before is the time of the first call, so events that are queued later
+// are kept.
 func (j *Journal) discard(ctx context.Context, t Target, before string) (Discarded, error) {
 	now, q := j.host.Clock.Now(), j.Queue(t.Name)
 	end, err := swift.ParseTimestamp(cmp.Or(before, swift.TimestampOf(now).Normal()))

@@ -16,5 +16,6 @@ const (
 	maxLookInterval = 2 * time.Minute
 )
 
-// LookInterval returns the time until the next look at a doubt, after a number of looks. It doubles from DoubtAge.
+// LookInterval returns how long a consumer waits before it reads the key of a doubt again, given the number of looks so
+// far. The interval doubles from DoubtAge up to maxLookInterval.
 func LookInterval(looks int) time.Duration { return min(DoubtAge<<min(looks, 8), maxLookInterval) }

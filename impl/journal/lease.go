@@ -43,6 +43,7 @@ type Status struct {
 	Errors map[string]string `json:"errors,omitempty"`
 }
 
+// statusRequest returns a request for the object that holds a target's [Status]. The object appears in no listing.
 func (j *Journal) statusRequest(method, target string) *web.Request {
 	req := j.Request(method, swift.Path{Account: swift.EventsAccount, Container: "status", Object: target})
 	swift.SetPolicyIndex(req.Header, QueuePolicy)
@@ -82,8 +83,11 @@ type lease struct {
 // errLeaseLost means that another proxy has written the status.
 var errLeaseLost = errors.New("another proxy delivers the events")
 
-// acquire takes the lease if it is free or has expired, and returns the status that goes with it. A status that cannot be
-// read counts as unchanged, since only a write may end the doubt that a race has left.
+// acquire takes the lease if it is free, or if the status has not changed for leaseLife, and returns the status.
+// Otherwise it returns errLeaseLost.
+//
+// A status that cannot be read counts as unchanged. A race between two writers can leave the status unreadable until it
+// is written again, so waiting for a successful read could block all proxies.
 func (l *lease) acquire(ctx context.Context) (Status, error) {
 	status, etag, err := l.ReadStatus(ctx, l.target)
 	if !l.watching || err == nil && etag != l.etag {
@@ -95,7 +99,8 @@ func (l *lease) acquire(ctx context.Context) (Status, error) {
 	return l.take(ctx, status, err == nil)
 }
 
-// seize takes the lease from its holder, if that still gets nowhere.
+// seize takes the lease without waiting for it to expire, provided that the holder still reports that it cannot reach the
+// target. Otherwise it returns errLeaseLost.
 func (l *lease) seize(ctx context.Context) (Status, error) {
 	status, etag, err := l.ReadStatus(ctx, l.target)
 	if err != nil || !status.invites() {
@@ -105,15 +110,17 @@ func (l *lease) seize(ctx context.Context) (Status, error) {
 	return l.take(ctx, status, true)
 }
 
-// take makes this proxy the holder in a status. isKnown is false if the status could not be read.
+// take writes the status with this proxy as the holder, and notes whether the previous holder failed to release the
+// lease. isKnown is false if the status could not be read. The write is then unconditional.
 func (l *lease) take(ctx context.Context, status Status, isKnown bool) (Status, error) {
 	l.hasExpired, status.Holder = status.Holder != "" || !isKnown, l.id()
 	status.Stalled, status.Unreachable = false, ""
 	return status, l.write(ctx, status, isKnown)
 }
 
-// write replaces the status, on the condition that it is unchanged. If the voters cannot decide that, it writes without a
-// condition: two holders only repeat events, but none would stop them.
+// write stores the status, on the condition that no other proxy has written it since this one last saw it. It returns
+// errLeaseLost if one has. If the storage nodes cannot decide the condition, write repeats the request without it. That
+// may give the lease two holders, which only repeats events, whereas no holder at all would stop the delivery.
 func (l *lease) write(ctx context.Context, status Status, conditional bool) error {
 	status.Beat = RandomName()
 	body, _ := json.Marshal(status) // plain data

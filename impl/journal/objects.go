@@ -48,8 +48,9 @@ func (j *Journal) NewKeyReader(key swift.Path, policy int) *KeyReader {
 	return &KeyReader{Key: key, Base: j.BaseRequest(), next: j.next, policy: policy}
 }
 
-// Head reads a version, or for "" what is stored under the key itself: a plain object or the link to a version. In a strong policy
-// it first finishes the key's last write.
+// Head reads the metadata of a version from a majority of its replicas. If version is "", it reads what is stored under
+// the key itself, which is an unversioned object or the symlink to the current version. It does not follow symlinks, and
+// a missing object is no error. In a strong policy, the read first finishes any committed write to the key.
 func (k *KeyReader) Head(ctx context.Context, version string) (Object, error) {
 	req, query := k.Base.PreAuthorized(http.MethodHead, "/v1"+k.Key.String(), LogSource), url.Values{"symlink": {"get"}}
 	if version != "" {

@@ -28,20 +28,24 @@ const (
 	maxStatusAge = 2 * time.Second
 )
 
-// NewRow returns a row with a new name, which sorts by a time.
+// NewRow returns a row named "<prefix><at>/<random>", so that the rows with one prefix are listed in the order of at. It
+// does not store the row.
 func (j *Journal) NewRow(prefix string, at time.Time, value string) rows.Row {
 	name := prefix + swift.TimestampOf(at).Normal() + "/" + RandomName()
 	return rows.Row{Name: name, At: swift.TimestampOf(j.host.Clock.Now()), Value: value}
 }
 
-// QueuedAt returns the time at which the row of an event was queued, or false for a doubt that has been moved.
+// QueuedAt returns the time at which an event was queued, which is in the name of its row. It returns false for a row
+// under LaterPrefix, whose name has the time of its next check instead.
 func QueuedAt(r rows.Row) (time.Time, bool) {
 	first, _, _ := strings.Cut(strings.TrimPrefix(r.Name, RetryPrefix), "/")
 	t, err := swift.ParseTimestamp(first)
 	return t.Time(), err == nil
 }
 
-// DueBefore returns the name that divides a queue of events. New rows, and the doubts whose next look is due, precede it.
+// DueBefore returns the end marker for a listing of the rows that are due: "later/<now>". New rows are named by their
+// timestamp and sort before it, as do the rows under LaterPrefix whose time has come. Those under RetryPrefix sort after
+// it.
 func (j *Journal) DueBefore() string {
 	return LaterPrefix + swift.TimestampOf(j.host.Clock.Now()).Normal()
 }
@@ -82,7 +86,8 @@ func (j *Journal) Queue(target string) *Queue {
 // ListenerQueue returns the queue that the listeners of all proxies share.
 func (j *Journal) ListenerQueue() *Queue { return j.Queue("") }
 
-// Submit stores rows together with those of concurrent requests, and wakes the target's runner.
+// Submit stores rows, in one batch with those of concurrent requests, and wakes the target's runner. For the queue of the
+// listeners it only logs a failure, because their delivery is best effort and must not fail a client's write.
 func (q *Queue) Submit(ctx context.Context, list []rows.Row) error {
 	err := q.batcher.Add(ctx, list, func(ctx context.Context, all [][]rows.Row) error {
 		return q.Store(ctx, slices.Concat(all...)...)

@@ -35,7 +35,8 @@ func (t Target) settings() Report {
 	return Report{Name: t.Name, Type: t.Type(), Address: t.Address(), Accounts: t.Accounts, Limit: t.Limit, Rate: t.Rate, Moved: t.Moved, removed: t.Removed}
 }
 
-// report reads the state of a target. isDue reports whether its queue has a row for its consumer.
+// report reads the state of a target from its queue and its status. isDue reports whether the queue has a row that the
+// consumer should handle now. Rows under LaterPrefix do not count until their time has come.
 func (j *Journal) report(ctx context.Context, t Target) (r Report, isDue bool, err error) {
 	r = t.settings()
 	for _, prefix := range []string{"", RetryPrefix} {

@@ -52,10 +52,12 @@ type Runner struct {
 	}
 }
 
-// Inherits reports whether the last holder of the lease has left with work in progress.
+// Inherits reports whether the previous holder of the lease may have left work unfinished: it did not release the lease,
+// or its status showed pending tasks. Its requests may then still arrive at the target.
 func (r *Runner) Inherits() bool { return r.inherits }
 
-// run works until ctx ends.
+// run calls check whenever this proxy adds rows to the queue, and otherwise every checkInterval, until ctx ends. After an
+// error, or while another proxy holds the lease, it tries again after about renewInterval.
 func (r *Runner) run(ctx context.Context) {
 	for {
 		var err error
@@ -74,7 +76,9 @@ func (r *Runner) run(ctx context.Context) {
 	}
 }
 
-// check takes the lease and works off the queue, if that has rows that are due or a status that may be out of date.
+// check reads and publishes the state of the target. If rows are due, it takes the lease and consumes the queue until
+// that is idle. It also does so if the target is failing or full, because only a holder of the lease updates these flags
+// in the status. It returns errLeaseLost if another proxy holds the lease.
 func (r *Runner) check(ctx context.Context) error {
 	report, isDue, err := r.journal.report(ctx, r.Target)
 	if err != nil {
@@ -101,7 +105,8 @@ func (r *Runner) check(ctx context.Context) error {
 	return r.hold(ctx)
 }
 
-// hold works off the queue and renews the lease, until the queue is idle or the lease is lost.
+// hold runs the consumer's workers and renews the lease, until the queue is idle, ctx ends or the lease is lost. In the
+// first two cases it releases the lease, so that the next proxy need not wait for it to expire.
 func (r *Runner) hold(ctx context.Context) error {
 	workers, closeAll, err := r.consumer.Workers()
 	if err != nil {
@@ -135,6 +140,7 @@ func (r *Runner) hold(ctx context.Context) error {
 	return nil
 }
 
+// status returns the Status to store, with Full set from the latest backlog.
 func (r *Runner) status() Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,7 +148,8 @@ func (r *Runner) status() Status {
 	return r.mu.status
 }
 
-// renew writes the status. It fails only if another proxy has taken over.
+// renew extends the lease by writing the status, and publishes a new report. It returns an error only if another proxy
+// has taken the lease, and logs any other failure of the write.
 func (r *Runner) renew(ctx context.Context) error {
 	report, _, err := r.journal.report(ctx, r.Target)
 	if err == nil {
@@ -163,7 +170,8 @@ func (r *Runner) RecordBacklog(rows int64) {
 	r.mu.backlog = rows
 }
 
-// RecordDelivery records whether the target has taken any event of an attempt.
+// RecordDelivery records whether the target has accepted any event of an attempt. Once it has accepted none for
+// StallTime, the status is marked as Stalled, which asks the other proxies to try the target.
 func (r *Runner) RecordDelivery(hasDelivered bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -173,15 +181,16 @@ func (r *Runner) RecordDelivery(hasDelivered bool) {
 	r.mu.status.Stalled = r.mu.delivered.Elapsed() >= StallTime
 }
 
-// RecordReplication records the fields of the Status that have these names.
+// RecordReplication sets Oldest, Errors and Unreachable in the [Status]. The next renewal of the lease stores them.
 func (r *Runner) RecordReplication(oldest time.Time, laneErrors map[string]string, unreachable string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.status.Oldest, r.mu.status.Errors, r.mu.status.Unreachable = oldest, laneErrors, unreachable
 }
 
-// RecordAttempt records the outcome of an attempt. The target counts as failing while the last first attempt or the last
-// retry has failed. Only a change of that is logged, since a target can be down for days.
+// RecordAttempt records the outcome of an attempt to deliver. isRetry tells retries of refused events from first
+// attempts. The target counts as failing while the latest attempt of either kind has failed. Only a change between
+// failing and working is logged, since a target can be down for days.
 func (r *Runner) RecordAttempt(ctx context.Context, isRetry bool, err error) {
 	if ctx.Err() != nil {
 		return

@@ -61,6 +61,7 @@ func (j *Journal) Run(ctx context.Context, newConsumer func(*Runner) Consumer) {
 // ReloadTargets makes Run read the records of the targets soon, because one may have changed.
 func (j *Journal) ReloadTargets() { j.targetsChanged.Wake() }
 
+// start runs a new Runner for a target in a goroutine. The stop function of the result cancels it and waits for it.
 func (j *Journal) start(ctx context.Context, t Target, newConsumer func(*Runner) Consumer) running {
 	one := &Runner{Target: t, Queue: j.Queue(t.Name), journal: j, lease: lease{Journal: j, target: t.Name}}
 	one.consumer = newConsumer(one)

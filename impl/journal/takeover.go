@@ -30,7 +30,9 @@ type trials struct {
 	pause time.Duration  // zero if there is none
 }
 
-// takeOver takes the lease if its holder gets nowhere, and this proxy does. Otherwise it returns errLeaseLost.
+// takeOver is called while another proxy holds the lease. If that proxy reports that it cannot reach the target, takeOver
+// tries the target from here, with growing pauses between the trials. After a successful trial it takes the lease, and
+// waits for the former holder to stop. Otherwise it returns errLeaseLost.
 func (r *Runner) takeOver(ctx context.Context, status Status) (Status, error) {
 	if !status.invites() || r.Target.Removed {
 		r.trials = trials{}

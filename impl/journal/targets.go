@@ -36,7 +36,8 @@ type Target struct {
 	Removed bool `json:"removed,omitempty"`
 }
 
-// isFull reports whether a backlog refuses writes. That of replication never does.
+// isFull reports whether a backlog of this size has reached the target's limit, so that writes with events for the target
+// are refused. A target of replication has no limit.
 func (t Target) isFull(backlog int64) bool { return t.Limit > 0 && backlog >= t.Limit }
 
 // Serves reports whether an account's buckets may have rules for the target.
@@ -51,7 +52,7 @@ func IsTargetName(name string) bool { return validName.MatchString(name) }
 
 func recordOf(name string) directory.Name { return directory.Name{Kind: directory.Target, Name: name} }
 
-// targetOf returns the target in a record. One that has never existed counts as removed.
+// targetOf decodes the target in a record. If the record does not exist, it returns a target that is marked as removed.
 func targetOf(r *directory.Record) (t Target, err error) {
 	if !r.Exists() {
 		return Target{Name: r.Name.Name, Removed: true}, nil

@@ -16,7 +16,8 @@ type Generation string
 // GenerationParameter precedes the generation in the hash of a marker's row.
 const GenerationParameter = "s3_generation="
 
-// GenerationOf returns the generation of an upload that begins in a bucket.
+// GenerationOf returns the generation for an upload that begins in a bucket now. It is the later of the bucket's PUT and
+// DELETE timestamps, so that only a future deletion of the bucket ends the upload.
 func GenerationOf(bucket *info.ContainerInfo) Generation {
 	if bucket.DeleteTimestamp.After(bucket.PutTimestamp) { // its objects have kept it in existence
 		return Generation(bucket.DeleteTimestamp.Internal())
@@ -24,7 +25,8 @@ func GenerationOf(bucket *info.ContainerInfo) Generation {
 	return Generation(bucket.PutTimestamp.Internal())
 }
 
-// EndedBy reports whether the deletion of a bucket with this timestamp has ended the upload.
+// EndedBy reports whether a deletion of the bucket at this timestamp came after the upload began, and so has ended the
+// upload. It is false for an empty generation.
 func (g Generation) EndedBy(deletion swift.Timestamp) bool {
 	at, err := swift.ParseTimestamp(string(g))
 	return err == nil && deletion.After(at)

@@ -84,6 +84,8 @@ func (h *Hint) Container() (p swift.Path, ok bool) {
 	return p, ok
 }
 
+// queue writes a new hint with a name. If the write loses to a newer hint, that one serves as well. If it loses to a
+// newer tombstone, queue writes the hint again with a timestamp after the tombstone's.
 func (s *Store) queue(ctx context.Context, name string, completing bool) error {
 	p, contentType := hintPath(name), (&Hint{Completing: completing}).contentType()
 	status := s.put(ctx, p, "", http.Header{"Content-Type": {contentType}, "X-Timestamp": {s.after(swift.Timestamp{}).Internal()}})
@@ -102,7 +104,7 @@ func (s *Store) queue(ctx context.Context, name string, completing bool) error {
 	return s.overwrite(ctx, p, "", contentType, s.after(Timestamp(last)))
 }
 
-// EnsureHint queues a hint unless the upload has one, and returns the one that it had.
+// EnsureHint returns the upload's existing hint. If there is none, it queues one and returns nil.
 func (s *Store) EnsureHint(ctx context.Context, u Upload) (*Hint, error) {
 	h, err := s.ReadHint(ctx, u.Name())
 	if h != nil || err != nil {
@@ -111,7 +113,8 @@ func (s *Store) EnsureHint(ctx context.Context, u Upload) (*Hint, error) {
 	return nil, s.Queue(ctx, u, false)
 }
 
-// SaveHint stores changes to a hint. A hint that was queued since it was read wins.
+// SaveHint stores the collector's changes to a hint. It writes only one tick after the hint that was read, so that it
+// does not overwrite a hint that a request has queued since.
 func (s *Store) SaveHint(ctx context.Context, h *Hint) error {
 	h.written = next(h.written)
 	return s.overwrite(ctx, hintPath(h.Name), "", h.contentType(), h.written)
@@ -163,7 +166,7 @@ func sharedPath(u Upload) swift.Path {
 	return swift.Path{Account: Account, Container: "shared", Object: u.Name()}
 }
 
-// MarkShared records that a manifest under another name refers to the upload's parts.
+// MarkShared records that a manifest under another name refers to the upload's parts. The collector then keeps them.
 func (s *Store) MarkShared(ctx context.Context, u Upload) error {
 	return s.overwrite(ctx, sharedPath(u), "", "application/octet-stream", s.after(swift.Timestamp{}))
 }

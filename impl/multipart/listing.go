@@ -20,8 +20,11 @@ type Lister struct {
 	MaxPage int
 }
 
-// PartsAfter returns, in no particular order, all attempts at the first n parts with a number above marker. It
-// may return further parts.
+// PartsAfter returns the first n parts with a number above marker, in no particular order, and possibly further parts. A
+// part that was uploaded several times can have several entries.
+//
+// A container lists part 10 before part 2, so one page of names is not enough. PartsAfter asks for a range of numbers
+// instead, and widens the range until it has n numbers or no higher one exists.
 func (l Lister) PartsAfter(ctx context.Context, u Upload, marker int64, n int) ([]Part, error) {
 	const growth = 16 // parts are usually numbered without gaps
 	for span := int64(n); ; span *= growth {
@@ -48,7 +51,8 @@ func (l Lister) PartsAfter(ctx context.Context, u Upload, marker int64, n int) (
 	}
 }
 
-// partsIn returns all attempts at the parts with the numbers first to last.
+// partsIn returns the parts with the numbers first to last. A part that was uploaded several times can have several
+// entries.
 func (l Lister) partsIn(ctx context.Context, u Upload, first, last int64) (parts []Part, err error) {
 	q := url.Values{"prefix": {u.Marker().Object + "/"}, "limit": {strconv.Itoa(l.MaxPage)}}
 	for {
@@ -104,9 +108,10 @@ func (q *UploadQuery) groupOf(key string) string {
 
 // Uploads returns the first q.Limit entries of the parts containers, sorted by key and then by ID.
 //
-// Markers are named "key/id", so those of "a" are stored after those of "a.txt" and among those of "a/b". But a key
-// can be stored after a greater one only if it is a prefix of that key, and therefore of every name between them.
-// Wherever the scan stops or skips names, it thus finds all such keys among the prefixes of its last name.
+// A container has another order, because markers are named "key/id". S3 lists the key "a" before "a.txt", but "a/<id>" is
+// stored after "a.txt/<id>", and among the markers of "a/b". However, a key can be stored after a greater one only if it
+// is a prefix of that key, and therefore of every name between them. So wherever the scan stops or skips names, it finds
+// the keys that it would miss by looking up the prefixes of its last name.
 func (l Lister) Uploads(ctx context.Context, containers []swift.Path, q UploadQuery) ([]Entry, error) {
 	var entries []Entry
 	for _, container := range containers {
@@ -135,6 +140,9 @@ type uploadScan struct {
 // shortPage is the size of the page after a common prefix, since the next one may follow at once.
 const shortPage = 32
 
+// run lists the container from KeyMarker on, in growing pages, until it has Limit entries or reaches the end. It skips
+// the remaining names under a common prefix that needs no further entry. Before it stops early or skips names, it calls
+// probePrefixes; see Lister.Uploads.
 func (s *uploadScan) run(ctx context.Context) error {
 	if s.IDMarker != "" { // the scan would read the key's earlier uploads again for each page
 		if err := s.probe(ctx, s.KeyMarker); err != nil || len(s.entries) >= s.Limit {
@@ -160,7 +168,8 @@ func (s *uploadScan) run(ctx context.Context) error {
 	}
 }
 
-// needs reports whether uploads to key could add an entry.
+// needs reports whether an upload to key could add an entry to the result. It cannot if the query excludes the key, or if
+// the key is rolled up into a common prefix that was found already.
 func (s *uploadScan) needs(key string) bool {
 	e, ok := s.entryOf(key, "\xff") // after every ID
 	return ok && !s.found[[2]string{e.Key, e.ID}]
@@ -184,7 +193,8 @@ func (s *uploadScan) read(ctx context.Context, q url.Values, marker string, limi
 	return rows, err
 }
 
-// probePrefixes collects the uploads to the prefixes of name whose markers may be stored after it.
+// probePrefixes collects the uploads to the keys that are prefixes of name, and whose markers may be stored after name.
+// That is possible if the next byte of name is a slash or sorts before it, as for the key "a" and the name "a.txt/<id>".
 func (s *uploadScan) probePrefixes(ctx context.Context, name string) error {
 	for i := 1; i < len(name); i++ {
 		if name[i] <= '/' {

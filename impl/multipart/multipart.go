@@ -112,12 +112,13 @@ func (u Upload) PartName(number int64) string {
 	return u.Key + "/" + u.ID + "/" + strconv.FormatInt(number, 10)
 }
 
-// ImmutablePartName returns a name for a part that no other request will use.
+// ImmutablePartName returns a name for a part that no other request will use: "key/id/N/<12 random digits>".
 func (u Upload) ImmutablePartName(number int64) string {
 	return fmt.Sprintf("%s/%012d", u.PartName(number), rand.Int64N(1e12))
 }
 
-// Name returns the name of the upload's record and hint. Uploads to one key sort together.
+// Name returns the name of the upload's record and hint: "<digest of account/bucket/key>/<digest of id>". Uploads to one
+// key thus sort together.
 func (u Upload) Name() string {
 	return digest(u.Account+"/"+u.Bucket+"/"+u.Key) + "/" + digest(u.ID)
 }
@@ -155,8 +156,9 @@ func Parse(p swift.Path) (u Upload, number int64, ok bool) {
 	return Upload{}, 0, false
 }
 
-// NewID returns the ID of an upload that begins at now. IDs sort by time, as the uploads to a key must in a listing.
-// The first 20 digits of the UUID are the time in base 6, written with the digits 4 to 9, whose order base64 keeps.
+// NewID returns the ID of an upload that begins at now: a UUID in base64, as in Swift. ListMultipartUploads must return
+// the uploads to a key in the order of their creation, so IDs sort by time. For that, the first 20 digits of the UUID are
+// replaced by the time in base 6, written with the digits 4 to 9, because base64 preserves the order of these characters.
 func NewID(now time.Time) string {
 	id, ticks := []byte(uuid.New().String()), swift.TimestampOf(now).Ticks()
 	for i := bytes.LastIndexByte(id, '-'); i >= 0; i-- {

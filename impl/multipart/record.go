@@ -98,7 +98,8 @@ func (r *Record) MayHaveManifest() bool {
 	return r.InDoubt || r.State == Completing || r.State == Completed
 }
 
-// With returns a copy in another state. Leaving Completing puts the manifest write in doubt.
+// With returns a copy of the record in another state, without a lease. If the record was Completing, its manifest may or
+// may not have been written, so the copy is InDoubt. A copy that is Completed is Unconfirmed if it is InDoubt or Strong.
 // Only the request that wrote the manifest, or ConfirmByDeletedMarker, may clear Unconfirmed.
 func (r *Record) With(state State) *Record {
 	changed := *r
@@ -118,11 +119,15 @@ func (r *Record) Completed(refs *References) *Record {
 	return done
 }
 
-// ConfirmByDeletedMarker clears Unconfirmed for an unconditional completion whose marker was
-// deleted while the stored record was not closed. Requests that only read the manifest close the
-// record first, with Swap. So the manifest's writer has deleted the marker after a successful write:
-// a Python proxy, or a request whose Save lost to a concurrent claim. That fails
-// if the closed record has reached too few replicas, which a strongly consistent bucket cannot accept.
+// ConfirmByDeletedMarker clears Unconfirmed when the caller has found the upload's manifest, and found its marker deleted
+// although the stored record is not closed.
+//
+// A request that has only read the manifest closes the record before it deletes the marker. So the marker was deleted by
+// the manifest's writer, after a successful write. That writer is a Python proxy, or a request whose Save lost to a
+// concurrent change of the record.
+//
+// A conditional completion stays unconfirmed. So does one in a strongly consistent bucket, because the conclusion is
+// wrong if the record was closed on too few replicas.
 func (r *Record) ConfirmByDeletedMarker() {
 	r.Unconfirmed = r.Unconfirmed && (r.Conditional || r.Strong)
 }
@@ -196,8 +201,9 @@ const (
 	swapPause = 100 * time.Millisecond
 )
 
-// Swap replaces the record old with changed and returns the stored record. With ErrConflict,
-// that is the record of another request.
+// Swap is a compare-and-swap: it replaces the record old with changed, and returns the stored record. If another request
+// has changed the record, it returns that request's record and ErrConflict. If conditional writes are unavailable or keep
+// failing, it falls back to swapUnconditionally.
 func (s *Store) Swap(ctx context.Context, old, changed *Record) (*Record, error) {
 	// An aborted upload becomes Completed if its manifest is found.
 	if err := assert.Check(!old.Closed() || changed.State == old.State || changed.State == Completed, "a closed upload is neither reopened nor aborted", old.State, changed.State); err != nil {
@@ -236,8 +242,9 @@ func (s *Store) Swap(ctx context.Context, old, changed *Record) (*Record, error)
 	}
 }
 
-// swapUnconditionally is Fischer's mutual exclusion: write, wait, read back. Of competing
-// requests one wins, unless a write takes longer than the pause.
+// swapUnconditionally approximates Swap without conditional writes. It writes the record, waits for competing writes to
+// arrive, and reads the record back (Fischer's mutual exclusion). It returns ErrConflict if another write has won.
+// Exactly one of the competing requests succeeds, unless a write takes longer than swapPause.
 func (s *Store) swapUnconditionally(ctx context.Context, r *Record) (*Record, error) {
 	saved, err := s.Save(ctx, r)
 	if err == nil {

@@ -111,8 +111,9 @@ type search struct {
 	mayBeArchived bool
 }
 
-// Find reads the current object, then the versions, then the current object again: a write in
-// between may have moved a manifest from one to the other.
+// Find returns the references to an upload's parts from the manifests under its key. It reads the current object, then
+// the older versions, and then the current object again, because a write in between may have moved a manifest from one
+// place to the other.
 func (f *Finder) Find(ctx context.Context, r *Record) (*References, error) {
 	if f.key != r.Object() {
 		f.key, f.owners = r.Object(), map[string]string{}
@@ -168,10 +169,12 @@ func (s *Store) Live(ctx context.Context, r *Record) (bool, error) {
 	return false, nil
 }
 
-// MayBeMisplaced reports whether a manifest of which Find saw neither a copy nor a tombstone may be on devices
-// that an earlier ring assigned it to, or in another storage policy, where it awaits the container-reconciler.
-// If that cannot be read, it returns true and the error.
+// MayBeMisplaced reports whether the upload may have a manifest that Find could not see, so that its parts must be kept.
+// Such a manifest may be on devices that an earlier ring assigned it to, in which case it is still listed. Or it may be
+// in another storage policy, where it awaits the container-reconciler. If a read fails, MayBeMisplaced returns true and
+// the error.
 func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References) (bool, error) {
+	// Nothing is missing if the manifest was found, is known to be gone, or was never written.
 	if refs.Any() || refs.Gone && !refs.copyUnknown || r.State == Aborted && !r.InDoubt {
 		return false, nil
 	} else if refs.BucketDeleted {
@@ -211,8 +214,8 @@ func (s *Store) MayBeMisplaced(ctx context.Context, r *Record, refs *References)
 	return false, nil
 }
 
-// IsOnlyListed reports whether an object or container is listed, although its nodes have neither it nor
-// a tombstone. It returns true with any error.
+// IsOnlyListed reports whether an object or container appears in its parent's listing, although its nodes have neither it
+// nor a tombstone. It may then exist on other nodes. If a read fails, IsOnlyListed returns true and the error.
 func (s *Store) IsOnlyListed(ctx context.Context, p swift.Path) (bool, error) {
 	h, exists, err := s.head(ctx, p, "symlink")
 	if deleted, _ := swift.ParseTimestamp(h.Get(swift.BackendDeleteTimestamp)); err != nil || exists || !deleted.IsZero() || !Timestamp(h).IsZero() {
@@ -225,7 +228,8 @@ func (s *Store) IsOnlyListed(ctx context.Context, p swift.Path) (bool, error) {
 	return false, nil
 }
 
-// isAfter reports whether the upload began after an object with this timestamp was written.
+// isAfter reports whether the upload began after the time at, by more than maxClockSkew. An object with that timestamp
+// cannot be the upload's manifest.
 func (r *Record) isAfter(at swift.Timestamp) bool {
 	return at.Time().Before(r.Created.Add(-maxClockSkew))
 }
@@ -238,8 +242,8 @@ func (r *Record) locations() []swift.Path {
 	return []swift.Path{r.Object()}
 }
 
-// ownVersion returns the path of the record's manifest if it is, or has become, a stored
-// version.
+// ownVersion returns the path and the ID that the record's manifest has in the versions container, or would get if a
+// later write moved it there. ok is false if the record describes no manifest write.
 func (r *Record) ownVersion() (p swift.Path, id swift.Timestamp, ok bool) {
 	id, err := swift.ParseTimestamp(r.Version)
 	if err != nil { // a plain object is archived under the ID of its timestamp, which lacks the nonce of a strong policy
@@ -259,6 +263,8 @@ const (
 	conditionalMark = "X-Object-Sysmeta-Versions-Conditional"
 )
 
+// current reads the key's current object, and adds its references to s.refs. It also compares the object's timestamp with
+// that of the record's manifest write, to find out whether a newer write has replaced the manifest.
 func (s *search) current(ctx context.Context) error {
 	h, refers, err := s.read(ctx, s.record.Object())
 	if err != nil {
@@ -295,8 +301,9 @@ func (s *search) current(ctx context.Context) error {
 	return nil
 }
 
-// versions reads the version that the record names, which a listing may not show yet, and the
-// listed ones.
+// versions searches the key's versions for manifests of the upload. It first reads the version that the record names,
+// which the listing may not show yet. Then it reads the listed versions that may be manifests, back to the start of the
+// upload.
 func (s *search) versions(ctx context.Context) error {
 	own, id, ok := s.record.ownVersion()
 	if ok {
@@ -341,9 +348,10 @@ func (s *search) versions(ctx context.Context) error {
 // isUnknown reports whether the response to a HEAD shows neither an object nor a tombstone.
 func isUnknown(h http.Header) bool { return !isManifest(h) && Timestamp(h).IsZero() }
 
-// mayHaveSyncedManifest reports whether container sync may have written a manifest of the upload, whose
-// row has no slo_etag. It does so for an upload of another cluster, whose time of creation is unknown
-// here, and two-way sync can write back the manifest of a local upload.
+// mayHaveSyncedManifest reports whether container sync may have written a manifest of the upload. The listing does not
+// mark such a manifest with slo_etag, so the caller must then read every object that is not empty. This can happen to an
+// upload of another cluster, whose time of creation is unknown here. It can also happen to a local upload that may have
+// been completed, because two-way sync can write its manifest back.
 func (s *search) mayHaveSyncedManifest(ctx context.Context) (bool, error) {
 	r := s.record
 	if may := r.Created.IsZero() || r.MayHaveManifest(); may || r.Closed() {
@@ -354,6 +362,8 @@ func (s *search) mayHaveSyncedManifest(ctx context.Context) (bool, error) {
 	return !open, err
 }
 
+// readVersion reads the object name of the versions container, whose version ID is at, and adds its references to s.refs.
+// It caches which upload the version belongs to, so that the searches for other uploads can skip it.
 func (s *search) readVersion(ctx context.Context, name string, at swift.Timestamp, current bool) (http.Header, error) {
 	p := s.record.version("")
 	p.Object = name
@@ -368,7 +378,8 @@ func (s *search) readVersion(ctx context.Context, name string, at swift.Timestam
 	return h, err
 }
 
-// archive reads the copies that legacy versioning has made of the object.
+// archive searches the copies that legacy versioning has made of the object, in the container location. They are named
+// "<length of the key in 3 hex digits><key>/<timestamp>".
 func (s *search) archive(ctx context.Context, location string) error {
 	name, _, _ := strings.Cut(swift.Unquote(location), "/")
 	p := swift.Path{Account: s.record.Account, Container: name}
@@ -396,7 +407,8 @@ func (s *search) archive(ctx context.Context, location string) error {
 	return nil
 }
 
-// read adds the parts that the object at p refers to.
+// read reads the object at p. If it is a manifest that refers to parts of the upload, read adds them to s.refs and sets
+// refers. An encrypted manifest of the upload that cannot be decrypted counts as referring to all parts.
 func (s *search) read(ctx context.Context, p swift.Path) (h http.Header, refers bool, err error) {
 	h, exists, err := s.Head(ctx, p)
 	s.refs.Incomplete = s.refs.Incomplete || h.Get(info.Incomplete) != ""
@@ -416,7 +428,8 @@ func (s *search) read(ctx context.Context, p swift.Path) (h http.Header, refers 
 	return h, refers, err
 }
 
-// note records a manifest of the upload, which has the header h.
+// note updates Result, Written and Committed in s.refs for a manifest of the upload, which has the header h. A tentative
+// manifest (see References.Written) never replaces the result of one that is not tentative.
 func (s *search) note(h http.Header, version string, current bool) {
 	tentative := !current && h.Get(conditionalMark) != ""
 	if tentative && s.refs.Written {

@@ -66,6 +66,8 @@ func (e *StatusError) Error() string {
 	return fmt.Sprintf("%s %q: status %d", e.Method, e.Path.String(), e.Status)
 }
 
+// request returns a pre-authorized request. A read requires a majority, and also sees expired objects other than parts
+// and markers. A write to Account may use the devices' reserved space, unless it begins an upload.
 func (s *Store) request(method string, p swift.Path) *web.Request {
 	r := s.NewRequest(method, p)
 	r.Header.Set(swift.BackendAllowReservedNames, "true")
@@ -90,7 +92,8 @@ func (s *Store) Head(ctx context.Context, p swift.Path) (h http.Header, exists b
 	return s.head(ctx, p, "multipart-manifest")
 }
 
-// head is like Head. The query parameter raw names the kind of object that is not followed.
+// head is like Head. raw is the query parameter that is set to "get": "multipart-manifest" to read a manifest and not its
+// large object, or "symlink" to read a symlink and not its target.
 func (s *Store) head(ctx context.Context, p swift.Path, raw string) (h http.Header, exists bool, err error) {
 	r := s.request(http.MethodHead, p)
 	if p.IsObject() {
@@ -185,7 +188,7 @@ func (s *Store) replicatedPolicy() http.Header {
 	return nil
 }
 
-// overwrite is put for an unconditional write that must succeed.
+// overwrite writes a small object unconditionally, with the timestamp at. It is no error if a newer write has won.
 func (s *Store) overwrite(ctx context.Context, p swift.Path, body, contentType string, at swift.Timestamp) error {
 	status := s.put(ctx, p, body, http.Header{"Content-Type": {contentType}, "X-Timestamp": {at.Internal()}})
 	if status/100 != 2 && status != http.StatusConflict { // 409 and 202: a newer write has won
@@ -202,8 +205,8 @@ func (s *Store) after(t swift.Timestamp) swift.Timestamp {
 	return next(t)
 }
 
-// tombstoneFor returns the timestamp of a deletion that removes the write at t. If t is in the past, the
-// deletion is ordered before next(t), at which a concurrent change may have been saved.
+// tombstoneFor returns the timestamp for a deletion that removes the write at t, but no later one. If t is in the past,
+// the tombstone is backdated to sort before next(t), because a concurrent change may have been saved with that timestamp.
 func (s *Store) tombstoneFor(t swift.Timestamp) swift.Timestamp {
 	if at := t.BackdatedAt(s.Clock.Now()); at.After(t) {
 		return at
@@ -211,6 +214,7 @@ func (s *Store) tombstoneFor(t swift.Timestamp) swift.Timestamp {
 	return next(t)
 }
 
+// next returns the timestamp one tick after t.
 func next(t swift.Timestamp) swift.Timestamp { return swift.NewTimestamp(t.Ticks()+1, 0) }
 
 // Timestamp returns when the object or tombstone with this header was written; zero if unknown.
@@ -282,10 +286,11 @@ func (s *Store) page(ctx context.Context, p swift.Path, q url.Values, filter swi
 	return rows, err
 }
 
-// EnsureListed sends the row of an object to a majority of its container's replicas. put is the
-// request that has stored the object, with an X-Timestamp, and stored the header of its response.
-// Object servers acknowledge a write even if its row has reached one replica or none, and a
-// majority read of the listing would then miss it.
+// EnsureListed sends the row of an object to a majority of its container's replicas. Object servers acknowledge a write
+// even if its row has reached one replica or none, and a majority read of the listing would then miss it.
+//
+// put is the request that has stored the object, and must have an X-Timestamp. stored is the header of the response to
+// it.
 func (s *Store) EnsureListed(ctx context.Context, put *web.Request, stored http.Header, size int64) error {
 	_, p, _ := put.Swift()
 	policyIndex, _ := strconv.Atoi(stored.Get(swift.BackendStoragePolicyIndex)) // 0 if the header is missing

@@ -66,7 +66,8 @@ func (c *consumer) Reaches(ctx context.Context, _ journal.Status) bool {
 	return true
 }
 
-// stalledLetters returns the first events in a range that have waited for journal.StallTime. The holder is about to send the others.
+// stalledLetters returns the events on the first page of a range that have waited for at least journal.StallTime. It
+// omits newer ones, because the holder of the lease may be about to send them, and the target would get them twice.
 func (c *consumer) stalledLetters(ctx context.Context, r rows.Range) (letters []letter) {
 	r.Limit = retryPageSize
 	page, _ := c.queue.List(ctx, r) // empty after an error

@@ -78,7 +78,8 @@ type sentLetter struct {
 	err error
 }
 
-// deliver is the first courier. It makes passes until the queue has been idle for journal.IdleTime.
+// deliver is the loop of the first courier, which sends new events. It makes passes over the rows that are due, until the
+// queue has been idle for journal.IdleTime.
 func (c *courier) deliver(ctx context.Context) {
 	for idle := host.StartStopwatch(); idle.Elapsed() < journal.IdleTime; {
 		sawRows := false
@@ -100,7 +101,9 @@ func (c *courier) deliver(ctx context.Context) {
 	}
 }
 
-// deliverPage returns the rows of a page that can be removed. Any error ends the pass, as it must if later pages would overtake an event.
+// deliverPage sends the events of a page, moves those that the target has refused to the retry rows, and returns the rows
+// that can be removed. An error ends the pass. If an event was left for later, deliverPage returns target.ErrDeferred for
+// that purpose, so that the events on later pages do not overtake it.
 func (c *courier) deliverPage(ctx context.Context, page rows.Page) ([]rows.Row, error) {
 	done, refused, err := c.consume(ctx, page)
 	if len(refused) > 0 && errors.Is(err, target.ErrNoResponse) { // the second courier would take as long to find that out
@@ -121,15 +124,18 @@ func (c *courier) deliverPage(ctx context.Context, page rows.Page) ([]rows.Row, 
 	return done, err
 }
 
-// record notes the error of a pass. One that has only begun requests does not show that the target works again.
+// record reports the outcome of a pass to the runner. It skips a pass without an error that has delivered nothing and
+// still awaits responses, because such a pass does not show that the target works again.
 func (c *courier) record(ctx context.Context, err error) {
 	if err != nil || c.hasDelivered || len(c.overdue) == 0 {
 		c.runner.RecordAttempt(ctx, c.retries, err)
 	}
 }
 
-// probe sends one row from behind a page of which the target has taken nothing, each time from a later page. That tells a target that
-// is down from one that fails for all of those events. It returns the row if that is done with.
+// probe is called when a full page of events has failed. Either the target is down, or it fails for just those events,
+// which would then block the queue. To tell which, probe sends one row from further back in the queue, each time from a
+// later page. If that succeeds, it sets isWorking, so that the next pass sets the failing events aside, and it returns
+// the row for removal.
 func (c *courier) probe(ctx context.Context, after string) (done []rows.Row) {
 	page, err := c.queue.List(ctx, rows.Range{After: max(after, c.probed), Before: c.journal.DueBefore(), Limit: pageSize})
 	c.probed = ""
@@ -142,7 +148,8 @@ func (c *courier) probe(ctx context.Context, after string) (done []rows.Row) {
 	return done
 }
 
-// moveAside copies rows for the second courier.
+// moveAside stores copies of rows under journal.RetryPrefix, and wakes the second courier, which retries them. The caller
+// removes the originals.
 func (c *courier) moveAside(ctx context.Context, list []rows.Row) error {
 	if len(list) == 0 {
 		return nil
@@ -159,7 +166,8 @@ func (c *courier) moveAside(ctx context.Context, list []rows.Row) error {
 	return c.queue.Store(ctx, moved...)
 }
 
-// retry is the second courier. It goes round the rows that were set aside, until ctx ends.
+// retry is the loop of the second courier. It sends the events that were set aside, a page at a time, and starts a new
+// round at the end of them. It returns when ctx ends.
 func (c *courier) retry(ctx context.Context) {
 	var after string
 	var failure error // of this round
@@ -197,6 +205,8 @@ func (c *courier) retry(ctx context.Context) {
 	}
 }
 
+// adjustBackoff doubles the pause between attempts after a failure, up to the courier's limit, and clears it after a
+// success.
 func (c *courier) adjustBackoff(failed bool) {
 	limit := maxNewBackoff
 	if c.retries {
@@ -208,8 +218,9 @@ func (c *courier) adjustBackoff(failed bool) {
 	}
 }
 
-// consume sends the events of a page, and looks at its old open rows. It returns the rows that are done with, those that the
-// target has refused although it may take others, and one of the errors.
+// consume sends the events in the closed rows of a page, and checks the open rows that are older than journal.DoubtAge
+// (see lookAtAll). done has the rows that can be removed. refused has those that should be set aside, because they cannot
+// be decoded, or because the target has not accepted them although it may accept others. err is one of the errors.
 func (c *courier) consume(ctx context.Context, page rows.Page) (done, refused []rows.Row, err error) {
 	c.runner.RecordBacklog(page.Total)
 	c.hasDelivered, c.hasDeferred = false, false
@@ -240,7 +251,9 @@ func (c *courier) consume(ctx context.Context, page rows.Page) (done, refused []
 	return done, append(refused, unreadable...), cmp.Or(err, decodeErr, failed)
 }
 
-// abandoned returns the rows of a removed target. It reads the target's record after them, since it may have been added again.
+// abandoned handles a page of a removed target, whose events are discarded. It returns all rows for removal, but first
+// reads the target's record again. If the target has been added again, the rows may be new events for it, and it returns
+// none.
 func (c *courier) abandoned(ctx context.Context, page rows.Page) ([]rows.Row, error) {
 	t, err := c.journal.Target(ctx, c.target.Name)
 	if err != nil || !t.Removed {
@@ -250,8 +263,10 @@ func (c *courier) abandoned(ctx context.Context, page rows.Page) ([]rows.Row, er
 	return page.Rows, nil
 }
 
-// send is the part of consume for events. Its results include those of the overdue ones that have ended. A target that has
-// taken one is working, so it has refused the others.
+// send sends letters, and sorts their rows by the outcome: done if delivered, refused if they should be set aside. The
+// results include the overdue requests of earlier calls that have ended since. An error that could mean that the target
+// is down counts as a refusal only if the target has just accepted another event. Otherwise the row is in neither list,
+// and stays where it is.
 func (c *courier) send(ctx context.Context, letters []letter) (done, refused []rows.Row, failure error) {
 	letters = c.withoutWaiting(letters)
 	outcomes := append(c.collect(), c.post(ctx, letters)...)
@@ -278,7 +293,9 @@ func (c *courier) send(ctx context.Context, letters []letter) (done, refused []r
 	return done, refused, failure
 }
 
-// withoutWaiting removes the letters that are overdue, and those that must wait for an overdue one of their key.
+// withoutWaiting returns the letters that may be sent now. It omits those whose earlier request still awaits its
+// response. For keyPatience it also omits the other letters of such a key, to keep their order, and then sets
+// hasDeferred.
 func (c *courier) withoutWaiting(letters []letter) []letter {
 	names, keys := map[string]bool{}, map[string]bool{}
 	for _, o := range c.overdue {
@@ -294,7 +311,7 @@ func (c *courier) withoutWaiting(letters []letter) []letter {
 	return letters
 }
 
-// collect returns the overdue letters whose requests have ended.
+// collect removes the requests that have ended from c.overdue, and returns their outcomes. It does not wait.
 func (c *courier) collect() (outcomes []sentLetter) {
 	c.overdue = slices.DeleteFunc(c.overdue, func(o overdueLetter) bool {
 		select {
@@ -308,7 +325,8 @@ func (c *courier) collect() (outcomes []sentLetter) {
 	return outcomes
 }
 
-// post sends letters, and returns those whose requests have ended.
+// post sends letters to the target, and returns the outcomes of the requests that have ended. It adds the requests that
+// are still in progress to c.overdue. If the sender has held a letter back, post sets hasDeferred.
 func (c *courier) post(ctx context.Context, letters []letter) (outcomes []sentLetter) {
 	if len(letters) == 0 {
 		return nil
@@ -331,8 +349,9 @@ func (c *courier) post(ctx context.Context, letters []letter) (outcomes []sentLe
 	return outcomes
 }
 
-// reorder changes the order after a failure, because a target gets no more messages after one that makes it unavailable. The
-// first courier keeps the order within each key.
+// reorder shuffles the letters if the last attempt has failed. The sender stops at a message for which the target seems
+// unavailable, so in a fixed order, one such message would block all that follow it. The first courier shuffles only the
+// keys, and keeps the order of each key's events.
 func (c *courier) reorder(letters []letter) {
 	if c.backoff == 0 {
 		return
@@ -348,7 +367,10 @@ func (c *courier) reorder(letters []letter) {
 	slices.SortStableFunc(letters, func(a, b letter) int { return cmp.Compare(rank[a.Key], rank[b.Key]) })
 }
 
-// lookAtAll looks at doubts, and stores the rows that take their place.
+// lookAtAll handles open rows that their writers have not closed in time, so that it is unknown whether the writes have
+// taken effect. It reads the key of each to find out (see Service.look), and stores the resulting rows: the events that
+// were found, and open rows for the writes to check again later. A failed read is only logged, because it is repeated
+// then. If lookAtAll returns nil, the caller can remove the original rows.
 func (c *courier) lookAtAll(ctx context.Context, open []entry) error {
 	next := make([][]rows.Row, len(open))
 	var g panics.Group

@@ -13,9 +13,13 @@ import (
 	"apus/impl/web"
 )
 
+// isBackdated reports whether a tombstone is ordered at an earlier time than that of its deletion, as those of the
+// object-expirer are.
 func isBackdated(tombstone swift.Timestamp) bool { return tombstone.DeletedAt() != tombstone }
 
-// removalSequencer returns the sequencer for the deletion of a version. h is from the response to that, or to a later read.
+// removalSequencer returns the sequencer for the deletion of a version. key is the timestamp of the key's latest write. h
+// is the header of the response to the deletion, or to a later read of the version. In a strong policy it tells when the
+// deletion has committed. Otherwise the current time is used.
 func (s *Service) removalSequencer(key swift.Timestamp, version string, h http.Header) string {
 	id, _ := swift.ParseTimestamp(version) // zero for the null version
 	commit, err := swift.ParseTimestamp(h.Get(versioning.PositionHeader))

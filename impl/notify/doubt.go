@@ -9,7 +9,8 @@ import (
 	"apus/impl/swift"
 )
 
-// doubt is what an open row holds beside the intended event.
+// doubt is what an open row holds beside the intended event. If the writer never closes the row, a courier uses these
+// fields to find out from the key whether the write has taken effect. Each such check is called a look.
 type doubt struct {
 	// Token is the swift.EventToken of a PUT, or of a DELETE that Restores.
 	Token  string `json:"token,omitempty"`
@@ -17,7 +18,8 @@ type doubt struct {
 	// NeedsMarker and Restores describe a DELETE without a version: it creates a delete marker, or it may bring back the previous object.
 	NeedsMarker bool `json:"needs_marker,omitempty"`
 	Restores    bool `json:"restores,omitempty"`
-	// Plain describes a DELETE whose tombstone has the time of the request. One that is backdated, like the object-expirer's, is another's.
+	// Plain describes a DELETE whose tombstone has the time of the request. If the key has a backdated tombstone, such as
+	// the object-expirer writes, then another request has deleted it.
 	Plain bool `json:"plain,omitempty"`
 
 	// Looks counts the looks so far, and Complete those since the last that has missed a primary.
@@ -27,7 +29,13 @@ type doubt struct {
 	Reported string `json:"reported,omitempty"`
 }
 
-// look reads the key of an open row, and returns the rows that take its place: the event that it has found, the next look, or both.
+// look checks whether a write whose row was never closed has taken effect, by reading its key. It returns the rows that
+// replace the open row:
+//   - a closed row with the event, if the key shows the write and no earlier look has reported that event;
+//   - an open row for the next look, unless the outcome is final, or journal.CompleteLooks looks in a row have reached
+//     all primaries.
+//
+// The caller must store the rows even if err is not nil.
 func (s *Service) look(ctx context.Context, open entry) (next []rows.Row, err error) {
 	d, now := *open.Doubt, s.host.Clock.Now()
 	k := finder{s, s.journal.NewKeyReader(swift.Path{Account: open.Account, Container: open.Bucket, Object: open.Key}, d.Policy)}
@@ -80,7 +88,8 @@ func (k finder) find(ctx context.Context, e notification.Event, d *doubt) (found
 	return found, false, err
 }
 
-// findObject is find for a PUT.
+// findObject is find for a PUT. The write has taken effect if the current object, or the version that it links to, has
+// the token that [Write.MarkObject] put on the request. findObject then completes e from that object and returns it.
 func (k finder) findObject(ctx context.Context, e *notification.Event, d *doubt, current journal.Object) (*notification.Event, error) {
 	o, version := current, current.Header.Get(journal.VersionIDHeader)
 	if !current.Exists {
@@ -100,7 +109,8 @@ func (k finder) findObject(ctx context.Context, e *notification.Event, d *doubt,
 	return e, nil
 }
 
-// findRemoval is find for the deletion of a version. The null version has no name of its own, and so no tombstone.
+// findRemoval is find for the deletion of a version. It returns e if the version is gone and has a tombstone. For the
+// null version it is enough to be gone: it is not stored under a name of its own, and so leaves no tombstone.
 func (k finder) findRemoval(ctx context.Context, e *notification.Event, current journal.Object) (*notification.Event, error) {
 	v, err := k.Head(ctx, e.Version)
 	if err != nil {
@@ -115,7 +125,9 @@ func (k finder) findRemoval(ctx context.Context, e *notification.Event, current 
 	return e, nil
 }
 
-// findDeletion is find for the deletion of a key that has a tombstone. A delete marker has the ID of that tombstone.
+// findDeletion is find for a DELETE without a version ID, once the key is known to have a tombstone. It returns e, unless
+// the tombstone must be from another request. In a versioned bucket, it looks for a delete marker whose ID is the
+// tombstone's timestamp. If there is one, e becomes the event for the creation of that marker.
 func (k finder) findDeletion(ctx context.Context, e *notification.Event, d *doubt, tombstone journal.Object) (*notification.Event, error) {
 	if tombstone.Header[journal.VersionIDHeader] == nil { // the bucket has no versions
 		if d.Plain && isBackdated(tombstone.At) {

@@ -22,7 +22,8 @@ type entry struct {
 	Doubt *doubt `json:"doubt,omitempty"`
 }
 
-// encode returns the value of a row.
+// encode returns the value of the row for an entry, in base64. The entry is encrypted if the service has keys. Otherwise
+// it is plain JSON, and omits the ETag and the user metadata so that they are not stored in plaintext.
 func (s *Service) encode(e entry) string {
 	if e.Rule != nil && !e.Rule.IsMinIO() { // its records lack these
 		e.ContentType, e.Metadata, e.UserAgent = "", nil, ""
@@ -49,7 +50,7 @@ func (s *Service) decode(r rows.Row) (e entry, err error) {
 	return e, nil
 }
 
-// newRow returns a row with a new name, which sorts by a time.
+// newRow returns a row for an entry, named "<prefix><at>/<random>". It does not store the row.
 func (s *Service) newRow(prefix string, at time.Time, e entry) rows.Row {
 	return s.journal.NewRow(prefix, at, s.encode(e))
 }

@@ -86,6 +86,7 @@ func (s *Service) Listen(ctx context.Context, client *web.Request, bucket swift.
 	return l, nil
 }
 
+// add registers a listener in this proxy's memory, unless the proxy or the bucket's account has too many.
 func (all *listeners) add(l *Listener, cache web.Cache) error {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -130,7 +131,9 @@ func (l *Listener) closeLocked() {
 	}
 }
 
-// subscribe sets or removes this proxy's sysmeta on a bucket, and removes that of the proxies that have died.
+// subscribe starts or renews this proxy's subscription to a bucket, or ends it if on is false. A subscription is an item
+// of the bucket's sysmeta with an expiry time, which tells all proxies to queue the bucket's events for this one. The
+// same POST removes the expired subscriptions, which dead proxies have left.
 func (all *listeners) subscribe(ctx context.Context, bucket swift.Path, on bool) error {
 	const prefix = "X-Container-Sysmeta-"
 	req, until := all.journal.Request(http.MethodPost, bucket), ""
@@ -155,6 +158,8 @@ func (all *listeners) subscribe(ctx context.Context, bucket swift.Path, on bool)
 // ServeListeners passes the queued events to this proxy's listeners, until ctx ends.
 func (s *Service) ServeListeners(ctx context.Context) { s.listeners.run(ctx) }
 
+// run sleeps until there is a listener, and then polls the queue for as long as any bucket is subscribed to. When ctx
+// ends, it ends the subscriptions.
 func (all *listeners) run(ctx context.Context) {
 	for all.added.Wait(ctx, maxIdleWait) == nil {
 		if len(all.subscribed()) == 0 {
@@ -185,7 +190,8 @@ func (all *listeners) subscribed() []swift.Path {
 	return slices.SortedFunc(maps.Keys(all.mu.buckets), func(a, b swift.Path) int { return strings.Compare(a.String(), b.String()) })
 }
 
-// dispatch empties this proxy's part of the queue.
+// dispatch passes the events that are queued for this proxy to its listeners. It removes their rows, including any that
+// it cannot decode.
 func (all *listeners) dispatch(ctx context.Context) error {
 	return all.journal.ListenerQueue().Drain(ctx, rows.Range{Prefix: all.journal.ProxyID() + "/", Limit: pageSize}, all.host.Clock.Now, func(page rows.Page) ([]rows.Row, error) {
 		var errs error
@@ -200,6 +206,8 @@ func (all *listeners) dispatch(ctx context.Context) error {
 	})
 }
 
+// pass gives an event to each listener whose rule selects it. It closes a listener whose buffer is full, so that a slow
+// client does not delay the others.
 func (all *listeners) pass(e *notification.Event) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -228,6 +236,7 @@ func (all *listeners) maintain(ctx context.Context) {
 	}
 }
 
+// state reports whether the subscription to a bucket still has listeners, and whether it is due for renewal.
 func (all *listeners) state(bucket swift.Path) (hasListeners, isOld bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -235,7 +244,8 @@ func (all *listeners) state(bucket swift.Path) (hasListeners, isOld bool) {
 	return len(sub.listeners) > 0, sub.age.Elapsed() > subscriptionRenewal
 }
 
-// update renews or ends a subscription. One that cannot be renewed ends its listeners, which would otherwise miss events unawares.
+// update renews the subscription to a bucket if it has listeners, and ends it otherwise. If the renewal fails, update
+// closes the listeners, which would otherwise miss events without noticing.
 func (all *listeners) update(ctx context.Context, bucket swift.Path) error {
 	defer all.changes.Acquire(ctx, bucket.String())()
 	hasListeners, _ := all.state(bucket)

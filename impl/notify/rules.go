@@ -26,10 +26,13 @@ type Recipient struct {
 	proxy string
 }
 
+// selects reports whether the recipient gets an event. A proxy with listeners gets all events, and filters them itself.
 func (r Recipient) selects(n notification.Name, key string) bool {
 	return r.rule == nil || r.rule.Selects(n, key)
 }
 
+// same reports whether two recipients are the same proxy or the same rule, even if the rule's events or filter have
+// changed.
 func (r Recipient) same(o Recipient) bool {
 	if r.rule == nil || o.rule == nil {
 		return r == o
@@ -37,7 +40,8 @@ func (r Recipient) same(o Recipient) bool {
 	return r.rule.ID == o.rule.ID && r.rule.ARN == o.rule.ARN && r.rule.Target == o.rule.Target
 }
 
-// Recipients returns those of a bucket.
+// Recipients returns the recipients of a bucket's events: its notification rules, and the proxies whose subscriptions for
+// listeners have not expired. Both are in the bucket's sysmeta.
 func (s *Service) Recipients(bucket *info.ContainerInfo) (all []Recipient, err error) {
 	if !chunks.HasKeyPrefix(bucket.Sysmeta, rulesKey) {
 		return nil, nil

@@ -66,7 +66,9 @@ func (w *Write) restores() bool {
 	return w.Request.Method == http.MethodDelete && w.Bucket.HasArchive() && w.Bucket.Sysmeta["versions-mode"] != "history"
 }
 
-// MarkObject marks the object that a PUT stores or a DELETE restores. Attempts that share a timestamp must store the same metadata.
+// MarkObject adds a token to the sysmeta of the object that a PUT stores or a DELETE restores. If the write's row stays
+// open, a courier recognizes the object by that token. The token is the request's X-Timestamp if it has one, because
+// retries with the same timestamp must store the same metadata.
 func (w *Write) MarkObject() {
 	if len(w.planned) > 0 && (w.Request.Method == http.MethodPut || w.restores()) {
 		w.token = cmp.Or(w.Request.Header.Get("X-Timestamp"), journal.RandomName())
@@ -107,7 +109,8 @@ func (w *Write) CheckLimits(ctx context.Context) error {
 	return nil
 }
 
-// Admit precedes the first call of Open. If it returns an error, the write must not begin.
+// Admit checks that no recipient's backlog is full, and reads the version that the request names (see readNamed). It must
+// be called before the first Open. If it returns an error, the write must not begin.
 func (w *Write) Admit(ctx context.Context) error {
 	if err := w.CheckLimits(ctx); err != nil {
 		return err
@@ -115,8 +118,10 @@ func (w *Write) Admit(ctx context.Context) error {
 	return w.readNamed(ctx)
 }
 
-// readNamed reads the version that a request of the Swift API names, while it still exists. That API calls the null version by its
-// timestamp, but all events of a version must have one ID. And a restored version may be deleted before its event is made.
+// readNamed saves in w.named the version that a request of the Swift API names with version-id. It runs before the write,
+// while the version still exists, for two reasons:
+//   - The Swift API names the null version by its timestamp, but all events of that version must have the ID "null".
+//   - A version that the request restores may be deleted before Result can read its size and ETag.
 func (w *Write) readNamed(ctx context.Context) (err error) {
 	if len(w.planned) > 0 && !w.Request.Meta.S3Versioning && w.Version() != "" {
 		w.named, err = w.reader().Head(ctx, w.Version())
@@ -124,7 +129,9 @@ func (w *Write) readNamed(ctx context.Context) (err error) {
 	return err
 }
 
-// Open adds the open rows to a batch. A change of tags has no sequencer, and listeners have no promise, so neither needs one.
+// Open adds an open row to a batch for each rule that may select the write, so that the event can be recovered if the
+// proxy fails. It adds none for listeners, whose delivery is best effort, or for a change of tags, whose event has no
+// sequencer.
 func (w *Write) Open(b *journal.Batch) {
 	if w.Name.Tags() {
 		return
@@ -155,7 +162,8 @@ func (w *Write) doubt() *doubt {
 	return d
 }
 
-// Result returns the event of a write that has taken effect.
+// Result returns the event of a write that has taken effect, with its final name, version ID and sequencer. If the write
+// has restored an older object, Result reads that object, because the request does not describe it.
 func (w *Write) Result(ctx context.Context, resp *web.Response) (*notification.Event, error) {
 	e, named := w.event(), w.Version()
 	if w.Name.Tags() {

@@ -22,7 +22,7 @@ type attemptKey struct {
 	at   swift.Timestamp
 }
 
-// attempts describes those at a task that is not done with.
+// attempts is what a lane remembers about its attempts at an unfinished task. The times are readings of the lane's clock.
 type attempts struct {
 	first, due time.Duration
 	stored     time.Duration // when the configuration of a scan was first seen
@@ -32,7 +32,9 @@ type attempts struct {
 	err                       error
 }
 
-// work makes an attempt at each task of one key. After an error that is not the task's own, the others wait for as long as it does.
+// work makes one attempt at each task of a key, in order, and then stores the resulting changes to the queue. After a
+// transient error, the remaining tasks are postponed along with the failed one. If a destination that orders versions by
+// their arrival refuses a version, the later versions fail with the same error, so that they do not overtake it.
 func (l *lane) work(ctx context.Context, v *view, tasks []task) {
 	var changes []rows.Row
 	k := l.sourceKey(tasks[0].path(), v.bucket, v.config, l.id)
@@ -77,7 +79,9 @@ func (l *lane) work(ctx context.Context, v *view, tasks []task) {
 	l.journal.Warn(ctx, "cannot record a replication; repeating it", err, "target", l.target.Name)
 }
 
-// mayArriveLate reports whether the destination may still get the write of an earlier attempt at a task, by this proxy or another.
+// mayArriveLate reports whether a request of an earlier attempt at a task may still arrive at the destination. That is so
+// if the last attempt has failed, or if the previous holder of the lease may have made one. It is false for scans, and
+// for the tasks from secondLook, which are repeated anyway.
 func (l *lane) mayArriveLate(t task) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -86,12 +90,15 @@ func (l *lane) mayArriveLate(t task) bool {
 	return t.Kind != scanBucket && !isSecondLook && (a.failures > 0 || t.inherited && a.count == 0)
 }
 
-// secondLook returns the row of an open task, which restores the order of the versions if a write arrives late.
+// secondLook returns the row of a task that checks t's key again later. At a store that orders versions by their arrival,
+// a delayed request of an earlier attempt can put an old version on top of newer ones. The new task then copies those
+// again. It is open, so that the lane repeats it for several minutes.
 func (l *lane) secondLook(t task) rows.Row {
 	again := task{Kind: copyKey, Account: t.Account, Bucket: t.Bucket, Key: t.Key, Open: true}
 	return again.stored(keyPrefix(l.id, swift.NewTimestamp(t.begun().Ticks()+1, 0), t.Key)+journal.RandomName(), swift.TimestampOf(l.host.Clock.Now()))
 }
 
+// postpone makes the other tasks due at the same time as the one that has failed.
 func (l *lane) postpone(failed task, others []task) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -100,11 +107,14 @@ func (l *lane) postpone(failed task, others []task) {
 	}
 }
 
-// IsTransient reports whether an error of replication concerns a store and not a version.
+// IsTransient reports whether an error means that the source or the destination is unavailable or full for now, as
+// opposed to a refusal of one particular version.
 func IsTransient(err error) bool {
 	return s3.IsTransient(err) || s3.Status(err) == http.StatusInsufficientStorage || errors.As(err, new(*rows.StatusError))
 }
 
+// perform finds the versions that a task is about, and copies them, or their changed attribute, to the destination.
+// isFinal is false if the task's write may still take effect later, so that the task must be repeated.
 func perform(ctx context.Context, k sourceKey, pair replica.Key, t task) (isFinal bool, err error) {
 	wanted, isFinal, err := k.versionsOf(ctx, t)
 	switch {
@@ -124,7 +134,9 @@ type outcome struct {
 	err        error
 }
 
-// conclude records an attempt, and returns the rows to store.
+// conclude records the outcome of an attempt and schedules the next one. If the task is finished, it returns the
+// tombstone of its row instead. A task whose write may still take effect is finished only after journal.CompleteLooks
+// attempts in a row have reached all primaries of the source.
 func (l *lane) conclude(t task, o outcome) []rows.Row {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -151,7 +163,9 @@ func (l *lane) conclude(t task, o outcome) []rows.Row {
 	return []rows.Row{t.row.Tombstone(l.host.Clock.Now())}
 }
 
-// concludeFailureLocked schedules the next attempt. If the destination keeps refusing the task, it returns a row that says so.
+// concludeFailureLocked schedules the next attempt at a failed task, with exponential backoff. If the destination keeps
+// refusing the task, it returns a replacement for its row with Failure set, which gives the version the status FAILED.
+// The task is still retried after that.
 func (l *lane) concludeFailureLocked(t task, a *attempts, err error) []rows.Row {
 	a.failures++
 	a.err = fmt.Errorf("%s: %w", t.Bucket, err)
@@ -173,13 +187,14 @@ func (l *lane) concludeFailureLocked(t task, a *attempts, err error) []rows.Row 
 	return []rows.Row{failed}
 }
 
-// isFirstRefusal reports whether a task has just become one that has failed. A race with a deletion ends sooner.
+// isFirstRefusal reports whether a refused task should now be marked as failed. That takes three failures in a row,
+// because an attempt can also fail when it races with the deletion of its version. Scans and open tasks are never marked.
 func isFirstRefusal(t task, a *attempts) bool {
 	isOfVersion := !t.Open && t.Kind != scanBucket
 	return isOfVersion && a.failures >= 3 && t.Failure == ""
 }
 
-// attemptsAt returns the attempts at a task. The caller holds l.mu.
+// attemptsAt returns the record of the attempts at a task, and creates it if there is none. The caller holds l.mu.
 func (l *lane) attemptsAt(t task) *attempts {
 	key := attemptKey{t.row.Name, t.row.At}
 	if l.attempts[key] == nil {

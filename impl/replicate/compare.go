@@ -18,8 +18,11 @@ import (
 // comparedVersions is about the number of versions that one call of Compare reads.
 const comparedVersions = 500
 
-// Compare compares the next keys after one with the destinations of their bucket. expires reports that the bucket has lifecycle
-// rules, whose delete markers are not replicated and cannot be told from those of clients.
+// Compare compares one page of a bucket's keys, those that follow after.Object, with each destination. The result has the
+// marker for the next page.
+//
+// expires reports that the bucket has lifecycle rules. Their delete markers are not replicated and cannot be told from
+// those of clients, so a missing delete marker then does not count as a difference.
 func (s *Service) Compare(ctx context.Context, after swift.Path, bucket *info.ContainerInfo, c *replication.Config, expires bool) (sum replication.Comparison, err error) {
 	keys, err := s.keysAfter(ctx, after, comparedVersions)
 	if err != nil || len(keys) == 0 {
@@ -82,6 +85,9 @@ func (s *Service) CheckDestination(ctx context.Context, from swift.Path, bucket 
 	return err
 }
 
+// compare counts each version of the key as equal at the destination, pending, different, or not selected by the rules.
+// If any version differs, compare reads the queue and then compares again. Otherwise a version that is copied in between
+// would have no task left, and would be reported as different.
 func (k sourceKey) compare(ctx context.Context, d replication.Destination, to *replica.Destination, expires bool) (r replication.Comparison, err error) {
 	all, err := k.versions(ctx, swift.Timestamp{}, replica.Latest)
 	if err != nil {

@@ -28,7 +28,9 @@ func (c *consumer) Workers() (all []func(context.Context), closeAll func(), err 
 	return []func(context.Context){c.runLanes}, func() {}, nil
 }
 
-// Reaches implements journal.Consumer. It opens the destination that the holder of the lease cannot.
+// Reaches implements journal.Consumer. It reports whether this proxy can open the destination that the holder of the
+// lease has reported as unreachable. The status has only the destination's ID, so Reaches takes the bucket from a queued
+// task.
 func (c *consumer) Reaches(ctx context.Context, status journal.Status) bool {
 	id := status.Unreachable
 	page, err := c.queue.List(ctx, rows.Range{Prefix: id + "/", Limit: 1})

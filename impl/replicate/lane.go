@@ -74,7 +74,8 @@ func newLane(r *laneSet, id string) *lane {
 	return l
 }
 
-// run returns when the destination has had no rows for maxViewAge.
+// run makes rounds over the destination's rows, until it has had none for maxViewAge. The pause between two rounds grows
+// while they fail or find nothing due.
 func (l *lane) run(ctx context.Context) {
 	defer l.workers.Wait() // they have no error
 	pause := pollInterval
@@ -98,7 +99,8 @@ func (l *lane) run(ctx context.Context) {
 	}
 }
 
-// goRound starts the tasks that are due.
+// goRound lists all rows of the destination once, and starts the tasks that are due and whose keys have no worker. It
+// also reports the lane's oldest task and its error. sawRows is false if the destination has no rows.
 func (l *lane) goRound(ctx context.Context) (sawRows bool, err error) {
 	var oldest time.Time
 	var ready int // the tasks so far that the former holder of the lease would have started at once
@@ -136,7 +138,8 @@ func (l *lane) goRound(ctx context.Context) (sawRows bool, err error) {
 	return sawRows, nil
 }
 
-// lock returns what two tasks have in common that must not run at once.
+// lock returns the name by which tasks exclude each other: two tasks with the same name must not run at once. It is the
+// object's key, or "" for a scan.
 func (t task) lock() string {
 	if t.Kind == scanBucket {
 		return ""
@@ -152,7 +155,8 @@ func (l *lane) report(oldest time.Time) {
 	l.setLane(l.id, laneState{oldest, err, l.isUnreachable})
 }
 
-// endRound forgets the tasks whose rows are gone, and keeps the error of the oldest of the others.
+// endRound records the error of a round. After a complete round, it forgets the attempts at the tasks that two rounds in
+// a row have not seen. It also sets taskErr to the error of the oldest remaining task that has failed more than once.
 func (l *lane) endRound(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -172,7 +176,8 @@ func (l *lane) endRound(err error) {
 	l.round++
 }
 
-// isDue reports whether it is time for an attempt at a task.
+// isDue reports whether it is time for an attempt at a task. A new task is due at once, except that the writer of an open
+// row gets journal.DoubtAge to close it. isDue also notes that the row still exists, so that endRound keeps its attempts.
 func (l *lane) isDue(t task) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -186,7 +191,8 @@ func (l *lane) isDue(t task) bool {
 	return !t.Open || l.host.Clock.Now().Sub(t.row.At.Time()).Abs() >= journal.DoubtAge // the writer's clock may be ahead
 }
 
-// startAll gives each key of some tasks a worker.
+// startAll groups tasks by key, and starts one worker for each key. It blocks while the lane has laneKeys workers. If the
+// bucket's rules no longer have the destination, it passes the tasks to drop instead.
 func (l *lane) startAll(ctx context.Context, tasks []task) error {
 	if len(tasks) == 0 {
 		return nil
@@ -235,7 +241,8 @@ func (l *lane) setBusy(key string, busy bool) {
 	}
 }
 
-// refresh replaces a view that is old.
+// refresh reads the bucket's rules and opens the destination again, unless l.view is newer than maxViewAge. If the rules
+// lack the destination, the new view has none, and absentSince records when that was first seen.
 func (l *lane) refresh(ctx context.Context, bucket swift.Path) (err error) {
 	if l.view != nil && l.clock.Elapsed()-l.view.read < maxViewAge {
 		return nil
@@ -262,7 +269,9 @@ func (l *lane) refresh(ctx context.Context, bucket swift.Path) (err error) {
 	return nil
 }
 
-// drop removes the tasks of a destination that the rules have lacked for a while. At first they may not have been replicated, or stored.
+// drop removes tasks whose destination is not in the bucket's rules, once it has been missing for cacheTime. It waits
+// because new rules may not have reached all replicas of the container yet. A scan that has not begun gets scanPatience,
+// because it is queued before its rules are stored.
 func (l *lane) drop(ctx context.Context, tasks []task) error {
 	var gone []rows.Row
 	for _, t := range tasks {

@@ -77,7 +77,8 @@ func (c *consumer) runLanes(ctx context.Context) {
 	_ = g.Wait() // lanes have no error
 }
 
-// startLanes starts a lane for each destination that has rows and lacks one. It returns the number of lanes.
+// startLanes starts a lane for each destination that has rows and no lane yet, and returns the number of running lanes.
+// It finds the destinations by listing one row, and then skipping all rows with the same "<destination>/" prefix.
 func (r *laneSet) startLanes(ctx context.Context, g *panics.Group) (running int, err error) {
 	for after := ""; ; {
 		page, err := r.queue.List(ctx, rows.Range{After: after, Limit: 1})
@@ -112,7 +113,9 @@ func (r *laneSet) endLane(id string) {
 	delete(r.lanes, id)
 }
 
-// record puts the states of the lanes into the status. err is that of the queue.
+// record reports the combined state of the lanes to the runner, which stores it in the target's status: the age of the
+// oldest task, the errors, and one unreachable destination for other proxies to try. err is the error of listing the
+// queue.
 func (r *laneSet) record(ctx context.Context, err error) {
 	var oldest time.Time
 	var unreachable []string
@@ -139,8 +142,9 @@ func (r *laneSet) record(ctx context.Context, err error) {
 	r.runner.RecordReplication(oldest.UTC(), failures, trial)
 }
 
-// checkStore returns an error unless r.store was the target's store a moment ago. Every change of a row follows it, so from
-// maxViewAge after a move, no task ends on the word of the former store.
+// checkStore returns an error if an administrator has given the target another address or access key since r.store was
+// created. It reads the target's record at most every maxViewAge/2. A lane calls it before it stores the results of its
+// attempts. So from maxViewAge after such a change, no task is removed because the former store has acknowledged it.
 func (r *laneSet) checkStore(ctx context.Context) error {
 	r.mu.Lock()
 	now, valid := r.clock.Elapsed(), r.storeValid

@@ -17,6 +17,7 @@ import (
 // The queue is the only record of replication: a version is at its destination unless it has a row. This file reads from it what
 // is pending. Each caller has read the version or the rules first, whose rows were stored before them.
 
+// tasks lists one page of tasks from the queue of a destination's target.
 func (s *Service) tasks(ctx context.Context, d replication.Destination, r rows.Range) ([]task, error) {
 	page, err := s.journal.Queue(d.Target).List(ctx, r)
 	if err != nil {
@@ -25,7 +26,12 @@ func (s *Service) tasks(ctx context.Context, d replication.Destination, r rows.R
 	return tasksOf(page)
 }
 
-// waiting returns some of the tasks that may still have to copy a version to a destination.
+// waiting returns some of the tasks that may still have to copy a version to a destination, or none if nothing is
+// pending. It looks for the rows that the version's mark leads to, and for a scan or the task that a scan has queued for
+// the key.
+//
+// A delete marker has no such mark, so waiting searches the destination's older rows for the key. If there are too many
+// of them, it returns one empty task, so that the delete marker counts as pending.
 func (s *Service) waiting(ctx context.Context, c *replication.Config, d replication.Destination, key string, v version) ([]task, error) {
 	const limit = 100
 	list := func(r rows.Range) ([]task, error) {
@@ -53,7 +59,9 @@ func (s *Service) waiting(ctx context.Context, c *replication.Config, d replicat
 	return list(rows.Range{Prefix: keyPrefix(d.ID, swift.Timestamp{}, key)})
 }
 
-// VersionStatus returns the x-amz-replication-status of the version with a header, or "". s may be nil.
+// VersionStatus returns the x-amz-replication-status of a version, given its header h, or "" if it is not replicated. The
+// status is derived from the queues: FAILED if a task for any destination has failed, PENDING if one remains or a queue
+// cannot be read, and otherwise COMPLETED. A version that is itself a copy has REPLICA. s may be nil.
 func (s *Service) VersionStatus(ctx context.Context, bucket *info.ContainerInfo, key string, h http.Header) (status string) {
 	if h[replication.MarkSysmeta] == nil && bucket.Sysmeta[replication.ConfigKey] == "" || s == nil {
 		return ""
@@ -108,7 +116,9 @@ func (s *Service) IsPending(ctx context.Context, bucket *info.ContainerInfo, key
 	return false, nil
 }
 
-// Progress returns the state of a bucket's rules.
+// Progress returns the state of each of a bucket's replication rules: its pending and failed tasks, and the period whose
+// writes are known to be copied. The end of that period is reported only if both the bucket and the queue are in a strong
+// policy.
 func (s *Service) Progress(ctx context.Context, bucket *info.ContainerInfo, c *replication.Config) (p replication.Progress, err error) {
 	p.Now = s.host.Clock.Now().UTC() // before the listings
 	isExact := s.policies.IsStrong(bucket.PolicyIndex) && s.policies.IsStrong(journal.QueuePolicy)
@@ -148,8 +158,13 @@ func (s *Service) Progress(ctx context.Context, bucket *info.ContainerInfo, c *r
 	return p, nil
 }
 
-// summarize describes the first page of a destination's tasks, which was listed after now. A write has begun before it is
-// acknowledged, and has its closed row by then. So all that were acknowledged before the first closed row has begun are done with.
+// summarize counts the pending and the failed tasks on the first page of a destination's rows, which was listed after
+// now.
+//
+// It also sets p.Before, the time before which all acknowledged writes have been copied. An acknowledged write that is
+// not copied yet has a closed row, whose name has the time at which the write began. So p.Before is the earliest such
+// time, or now if there is no closed row. The last row of a full page counts even if it is open, because closed rows may
+// follow it.
 func summarize(tasks []task, now swift.Timestamp) (p replication.RuleProgress) {
 	before := now
 	for i, t := range tasks {

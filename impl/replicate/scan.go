@@ -11,7 +11,9 @@ import (
 	"apus/impl/swift"
 )
 
-// QueueScans queues the scans for a bucket's existing objects. It must precede the storing of the configuration, without which they do nothing.
+// QueueScans queues a scan for each destination that is to get the bucket's existing objects. It must be called before
+// the configuration is stored, so that a crash cannot leave a configuration without its scans. A scan whose configuration
+// is never stored does nothing.
 func (s *Service) QueueScans(ctx context.Context, bucket swift.Path, c *replication.Config) error {
 	var b journal.Batch
 	for _, d := range c.Destinations {
@@ -22,7 +24,12 @@ func (s *Service) QueueScans(ctx context.Context, bucket swift.Path, c *replicat
 	return b.Submit(ctx)
 }
 
-// scan gives the next keys of a bucket their tasks, and returns the row that takes the place of its own.
+// scan performs one step of the scan of a bucket's existing objects. It lists the next page of keys, and queues a copyKey
+// task for each that a rule covers. It returns the row that replaces the scan's own: one with the new position, or a
+// tombstone if the scan is finished or obsolete.
+//
+// It returns no row while the scan must wait, first for its configuration to be stored, and then for all proxies to use
+// it. Until then a proxy could write an object without a task, behind the position of the scan.
 func (l *lane) scan(ctx context.Context, t task) ([]rows.Row, error) {
 	bucket, c, err := l.readRules(ctx, t.path())
 	if err != nil {
@@ -37,6 +44,7 @@ func (l *lane) scan(ctx context.Context, t task) ([]rows.Row, error) {
 	l.mu.Unlock()
 	now := l.host.Clock.Now()
 	switch hasBegun := t.Key != ""; {
+	// The scan is obsolete: the rules ask for a newer one, or have not asked for this one for too long.
 	case c.Scan != t.scan() && (c.Scan.After(t.scan()) || waited >= scanPatience || hasBegun && waited >= cacheTime):
 		return []rows.Row{t.row.Tombstone(now)}, nil
 	case c.Scan != t.scan(), !hasBegun && applied < l.settleTime(bucket):

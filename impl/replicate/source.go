@@ -37,7 +37,8 @@ type listed struct {
 
 func (l listed) versionID() string { return cmp.Or(l.ID, journal.NullVersion) }
 
-// mayFollow reports whether the version can be newer than an ID. The listing does not show the age of a plain object.
+// mayFollow reports whether the listed version can be newer than the version id. That is always so for an object that was
+// stored without versioning, because its row has no ID to compare.
 func (l listed) mayFollow(id swift.Timestamp) bool {
 	if l.ID == "" {
 		return true
@@ -65,7 +66,8 @@ func (s *Service) listVersions(ctx context.Context, base *web.Request, bucket sw
 	return page, json.Unmarshal(text, &page)
 }
 
-// keysAfter returns some of the keys that follow one, and none only at the end of the bucket.
+// keysAfter returns the next keys after the key after.Object, from a listing of at most limit versions. The result is
+// empty only at the end of the bucket.
 func (s *Service) keysAfter(ctx context.Context, after swift.Path, limit int) (keys []string, err error) {
 	bucket := swift.Path{Account: after.Account, Container: after.Container}
 	page, err := s.listVersions(ctx, s.journal.BaseRequest(), bucket, url.Values{"marker": {after.Object}, "limit": {fmt.Sprint(min(limit, s.listingLimit))}})
@@ -87,7 +89,8 @@ func (s *Service) sourceKey(key swift.Path, bucket *info.ContainerInfo, c *repli
 	return sourceKey{s, s.journal.NewKeyReader(key, bucket.PolicyIndex), c, destination}
 }
 
-// pairedWith returns the key for package replica.
+// pairedWith returns the replica.Key that copies this key to a destination. It reads the source through the S3 API of
+// this process, so its endpoint is only a placeholder.
 func (k sourceKey) pairedWith(to *replica.Destination, progress func(int)) replica.Key {
 	store := s3.Store{Endpoint: "http://source", Transport: k.localS3(k.Base, k.Key.Account), Clock: k.host.Clock, ReadOnly: true}
 	return replica.Key{
@@ -110,6 +113,8 @@ type version struct {
 	restored bool
 }
 
+// versionOf builds a version from its ID, its position among the versions of its key, and the header of its HEAD
+// response.
 func versionOf(id string, at swift.Timestamp, h http.Header) version {
 	return version{
 		At: at, ID: id, Marker: journal.IsMarker(h), Replica: h.Get(replication.MarkSysmeta) == replication.Replica,
@@ -118,6 +123,7 @@ func versionOf(id string, at swift.Timestamp, h http.Header) version {
 	}
 }
 
+// pick returns the versions that f accepts, except symlinks and dynamic large objects, which are never replicated.
 func pick(all []version, f func(version) bool) (picked []replica.Version) {
 	for _, v := range all {
 		if !v.isLink && f(v) {
@@ -127,7 +133,10 @@ func pick(all []version, f func(version) bool) (picked []replica.Version) {
 	return picked
 }
 
-// selects reports whether the rules select a version. The mark of a delete marker names no destinations, so its time decides.
+// selects reports whether a version is to be copied to the destination. It is if its mark names the destination, or if a
+// matching rule includes existing objects. No mark records the destinations of a delete marker or of a restore, so these
+// are also selected if they are newer than the matching rule. A delete marker needs a rule that replicates delete
+// markers.
 func (k sourceKey) selects(v version) bool {
 	switch r := k.config.Rule(k.to, k.Key.Object, v.tags); {
 	case v.mark.Has(k.to):
@@ -139,7 +148,8 @@ func (k sourceKey) selects(v version) bool {
 	}
 }
 
-// version reads a version. Unless that exists, isDeleted reports whether it has a tombstone.
+// version reads the version or delete marker with an ID. If there is none, v is nil, and isDeleted reports whether a
+// tombstone shows that it was deleted.
 func (k sourceKey) version(ctx context.Context, id string) (v *version, isDeleted bool, err error) {
 	o, err := k.Head(ctx, id)
 	if err != nil || !o.Exists && !journal.IsMarker(o.Header) {
@@ -152,7 +162,8 @@ func (k sourceKey) version(ctx context.Context, id string) (v *version, isDelete
 	return new(versionOf(id, at, o.Header)), false, nil
 }
 
-// versions returns, oldest first, the versions that follow one ID, up to and including another.
+// versions returns the key's versions and delete markers with IDs in the range (after, until], oldest first. If until is
+// replica.Latest, a version that the Swift API has restored is included once more; see restored.
 func (k sourceKey) versions(ctx context.Context, after, until swift.Timestamp) ([]version, error) {
 	all, mayBeRestored, err := k.listedVersions(ctx, after, until)
 	if err != nil {
@@ -229,7 +240,9 @@ func (k sourceKey) listing(ctx context.Context, until swift.Timestamp) iter.Seq2
 	}
 }
 
-// restored returns the current version if the Swift API has restored it, and otherwise nil.
+// restored detects that a PUT with version-id in the Swift API has made an older version current. S3 has no such
+// operation, so the destination gets the content as a new version. restored returns that version, with At set to the time
+// of the PUT, or nil if the current version was not restored.
 func (k sourceKey) restored(ctx context.Context) (*version, error) {
 	link, err := k.Head(ctx, "")
 	id := cmp.Or(link.Header.Get(versioned.StoredIDHeader), link.Header.Get(journal.VersionIDHeader))
@@ -247,7 +260,8 @@ func (k sourceKey) restored(ctx context.Context) (*version, error) {
 // clockStep is how far a clock may be set back between the beginning of an upload and the choice of its ID.
 const clockStep = time.Minute
 
-// versionsOf returns the versions that a task is about. isFinal reports that it can never be about others.
+// versionsOf returns the versions that a task must copy or update. isFinal is false if the task's write may still take
+// effect, so that a later call could return other versions.
 func (k sourceKey) versionsOf(ctx context.Context, t task) (wanted []replica.Version, isFinal bool, err error) {
 	switch {
 	case t.Kind == copyRestored:
@@ -278,7 +292,9 @@ func (k sourceKey) namedVersion(ctx context.Context, t task) (wanted []replica.V
 	return wanted, !t.Open, err
 }
 
-// searchVersions is versionsOf for a task that knows only when its write began, or that is about the whole key.
+// searchVersions is versionsOf for a task without a version ID. It lists the key's versions since the task's write began,
+// and picks those that fit the kind of task. An upload is recognized by the start time in its mark. If the task has no
+// start time, as after a scan, it picks all versions that the rules select.
 func (k sourceKey) searchVersions(ctx context.Context, t task) (wanted []replica.Version, isFinal bool, err error) {
 	if _, err := k.Head(ctx, ""); err != nil { // it finishes the key's last write
 		return nil, false, err
@@ -303,7 +319,8 @@ func (k sourceKey) searchVersions(ctx context.Context, t task) (wanted []replica
 	return wanted, !t.Open || foundOwnVersion, err
 }
 
-// copiesReplicaChanges reports whether a rule has ReplicaModifications. It reads the rules, because k.config may be older than the change.
+// copiesReplicaChanges reports whether a rule for the key has ReplicaModifications, so that changes to the tags or the
+// lock of a replica are replicated too. It reads the rules again, because k.config may be older than the change.
 func (k sourceKey) copiesReplicaChanges(ctx context.Context) (bool, error) {
 	_, c, err := k.readRules(ctx, k.Key)
 	return err == nil && c.Any(k.to, func(r replication.Rule) bool { return r.Modifications && r.Covers(k.Key.Object) }), err

@@ -46,28 +46,33 @@ const (
 	scanBucket     taskKind = "scan"       // gives each key a copyKey
 )
 
-// keyPrefix begins the names of the rows of the writes to a key that have begun at a time. Those that no version's mark leads to have the time zero.
+// keyPrefix returns "<destination>/<begun>/<hash of key>/", which begins the row names of the writes to a key that began
+// at a time. A version stores that time in its replication.Mark, so its rows can be found. begun is zero for a task that
+// no mark refers to, such as one from a scan.
 func keyPrefix(destination string, begun swift.Timestamp, key string) string {
 	sum := sha256.Sum256([]byte(key))
 	return destination + "/" + begun.Normal() + "/" + hex.EncodeToString(sum[:8]) + "/"
 }
 
-// scanPrefix begins the name of the row of a scan. It follows those of the tasks that the scan has given out.
+// scanPrefix returns "<destination>/0000000000.00000/scan/", which begins the row name of a scan. That row sorts after
+// the tasks that the scan has queued, because they have the same time and then a hexadecimal hash.
 func scanPrefix(destination string) string {
 	return destination + "/" + swift.Timestamp{}.Normal() + "/scan/"
 }
 
-// field returns a part of the row's name.
+// field returns part i of the row's name, which is "<destination>/<begun>/<hash of key>/<random>", or "" if it has none.
 func (t task) field(i int) string {
 	return append(strings.Split(t.row.Name, "/"), "", "", "")[i]
 }
 
+// begun returns the time at which the task's write began. It may be zero; see keyPrefix.
 func (t task) begun() swift.Timestamp {
 	at, _ := swift.ParseTimestamp(t.field(1)) // zero for a name that no proxy has chosen
 	return at
 }
 
-// scan returns the Config.Scan of a scanBucket.
+// scan returns the timestamp at the end of a scan's row name. It is the Config.Scan of the rules that have asked for the
+// scan.
 func (t task) scan() swift.Timestamp {
 	at, _ := swift.ParseTimestamp(t.field(3)) // likewise
 	return at
@@ -79,17 +84,19 @@ func (t task) path() swift.Path {
 	return swift.Path{Account: t.Account, Container: t.Bucket, Object: t.Key}
 }
 
-// stored returns the row of a new task.
+// stored encodes the task as a row with a name and a timestamp. It does not store the row.
 func (t task) stored(name string, at swift.Timestamp) rows.Row {
 	text, _ := json.Marshal(t) // plain data
 	return rows.Row{Name: name, At: at, Value: base64.RawURLEncoding.EncodeToString(text)}
 }
 
-// replacing returns the row that replaces that of the task. It outranks the tombstone of one who has read the old row.
+// replacing returns a row that overwrites the task's row with the task's current fields. It is two ticks newer, so that
+// it survives if a consumer removes the old row at the same time: that tombstone is only one tick newer.
 func (t task) replacing() rows.Row {
 	return t.stored(t.row.Name, swift.NewTimestamp(t.row.At.Ticks()+2, 0))
 }
 
+// tasksOf decodes the rows of a page.
 func tasksOf(page rows.Page) ([]task, error) {
 	all := make([]task, len(page.Rows))
 	for i, r := range page.Rows {

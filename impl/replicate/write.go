@@ -42,7 +42,8 @@ func (s *Service) NewWrite(c *journal.Change) Write { return Write{Change: c, se
 // IsEmpty reports whether the write has no destinations.
 func (w *Write) IsEmpty() bool { return len(w.planned) == 0 }
 
-// taskKind returns the task for the write, or "" if no such write is replicated.
+// taskKind returns the kind of task that the write needs. It returns "" for the writes that are not replicated: those of
+// replicas, expirations, and deletions of a specific version.
 func (w *Write) taskKind() taskKind {
 	switch method := w.Request.Method; {
 	case w.Request.Meta.Replica, w.Name == notification.Expire:
@@ -59,7 +60,8 @@ func (w *Write) taskKind() taskKind {
 	return ""
 }
 
-// choose adds the destinations that a configuration selects the write for. Their rows have a time in their names.
+// choose plans a task for each destination whose rules select the write, unless the destination has one already. begun
+// becomes part of the names of their rows; see keyPrefix.
 func (w *Write) choose(c *replication.Config, begun swift.Timestamp) {
 	if len(c.Destinations) == 0 {
 		return
@@ -83,7 +85,9 @@ func (w *Write) choose(c *replication.Config, begun swift.Timestamp) {
 	}
 }
 
-// Prepare chooses the destinations of a write that begins, and marks the version that it stores.
+// Prepare chooses the destinations of a write before it begins. For a PUT, it adds a replication.Mark to the request's
+// sysmeta, by which the version's rows can be found later. It also removes the replication sysmeta that a server-side
+// copy has inherited from its source.
 func (w *Write) Prepare(c *replication.Config) {
 	mark := replication.Mark{Replica: w.Request.Meta.Replica}
 	if len(c.Destinations) > 0 {
@@ -107,7 +111,8 @@ func (w *Write) Prepare(c *replication.Config) {
 	}
 }
 
-// Open adds the open rows to a batch.
+// Open adds an open row for each destination to a batch. If it is called again, the new rows are at least two ticks newer
+// than the old ones, so that they survive a consumer's removal of those.
 func (w *Write) Open(b *journal.Batch) {
 	for i := range w.planned {
 		p := &w.planned[i]
@@ -117,7 +122,8 @@ func (w *Write) Open(b *journal.Batch) {
 }
 
 // MayHaveOutlastedScan reports whether the write has taken so long that a new rule may have been stored meanwhile, and
-// its scan may have passed the key. The caller must then read the rules again for Close.
+// that rule's scan of the existing objects may have passed the key already. Neither would then replicate the write, so
+// the caller must read the rules again for Close.
 func (w *Write) MayHaveOutlastedScan() bool {
 	return w.Bucket.VersionsContainer() != "" && w.service.host.Clock.Now().Sub(w.Request.Meta.Start) > maxViewAge
 }
@@ -153,7 +159,9 @@ func (w *Write) removeOpenRow(b *journal.Batch, p plannedTask) {
 	}
 }
 
-// QueueCompleted queues the tasks of a version that an earlier attempt has stored, whose rows may still be open.
+// QueueCompleted serves a repeated CompleteMultipartUpload that writes nothing, because an earlier attempt has stored the
+// version id. That attempt may have left its rows open, but an acknowledged write must have closed rows. So
+// QueueCompleted queues a closed task for each destination of the version.
 func (w *Write) QueueCompleted(ctx context.Context, c *replication.Config, id string) error {
 	if len(c.Destinations) == 0 || w.Request.Meta.Replica {
 		return nil

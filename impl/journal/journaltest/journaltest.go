@@ -132,6 +132,7 @@ func Simulate(t *testing.T, strong bool, test func(*World)) {
 	})
 }
 
+// front wraps the handler of each server, so that Intercept can respond in place of a storage server.
 func (w *World) front(_ *host.Host, kind daemon.Kind, next web.Handler) web.Handler {
 	return web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 		if f := w.Intercept.Load(); f != nil && kind != daemon.ProxyServer {
@@ -143,6 +144,7 @@ func (w *World) front(_ *host.Host, kind daemon.Kind, next web.Handler) web.Hand
 	})
 }
 
+// setUp connects a Swift client to each proxy, creates the bucket "data", and registers the webhook as the target "hook".
 func (w *World) setUp(hook net.Addr) {
 	for i := range w.Swift {
 		var err error
@@ -232,7 +234,8 @@ func (w *World) Expect(within time.Duration, want ...string) []Received {
 	return got
 }
 
-// FailClosedRows makes the queues refuse every batch of rows after the first that each server gets, until the next call of restore.
+// FailClosedRows lets the next write store its open rows, but not close them. The first three updates of a queue succeed,
+// which is one batch on three replicas. All later ones get 503, until restore is called.
 func (w *World) FailClosedRows() (restore func()) {
 	var n atomic.Int32
 	w.Intercept.Store(new(func(req *web.Request) *web.Response {
@@ -269,7 +272,8 @@ func InBothPolicies(t *testing.T, test func(w *World, strong bool)) {
 	}
 }
 
-// CutOffFirstProxy lets the first proxy's connections to an address fail. That proxy gets the writes, and so the lease.
+// CutOffFirstProxy makes the first proxy's connections to an address fail. [World.S3] sends its writes to that proxy, so
+// it is the one that takes the lease.
 func (w *World) CutOffFirstProxy(kind simnet.Kind, addr string) {
 	from, to := netip.MustParseAddrPort(w.Cluster.ProxyAddrs()[0]), netip.MustParseAddrPort(addr)
 	w.Cluster.Network().SetRule("cut", simnet.Rule{Kind: kind, From: from.Addr().String(), To: to.Addr().String(), Port: int(to.Port())})

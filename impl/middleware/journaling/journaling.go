@@ -30,7 +30,9 @@ type Filter struct {
 	Replicator *replicate.Service
 }
 
-// Serve implements web.Handler.
+// Serve implements web.Handler. If the bucket's rules select a write, Serve has it recorded in two steps: write.open
+// stores the intention just before the proxy app writes, and write.finish stores the result before the client gets its
+// response.
 func (f *Filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	name, key, ok := classify(req)
 	if !ok {
@@ -65,7 +67,9 @@ func (f *Filter) Serve(ctx context.Context, req *web.Request) *web.Response {
 	return w.finish(ctx, f.Next.Serve(ctx, req))
 }
 
-// classify returns the event and the key of a request. It reports false if the request can give no event.
+// classify returns the event that a request asks for, and the key that it writes to. ok is false for a request that is
+// not recorded, such as a read, a dry run, a write to an internal account or container, or a write that is being recorded
+// already (BeforeWrite is set).
 func classify(req *web.Request) (name notification.Name, key swift.Path, ok bool) {
 	name = notification.Name(req.Header.Get(swift.BackendEvent))
 	switch {

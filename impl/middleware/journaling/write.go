@@ -59,7 +59,9 @@ func (w *write) rules(bucket *info.ContainerInfo) ([]notify.Recipient, *replicat
 	return recipients, rules, err
 }
 
-// refuseEarly refuses an upload before its body is read, if the backlog of a target is full.
+// refuseEarly returns a 503 for an upload if the backlog of a target is full, so that the client does not send the body
+// in vain. Otherwise it returns nil. It also returns nil if the client is not authorized, so that this client gets the
+// usual denial and learns nothing about the target.
 func (w *write) refuseEarly(ctx context.Context) *web.Response {
 	if w.Request.Method != http.MethodPut || w.Request.ContentLength == 0 {
 		return nil
@@ -75,8 +77,9 @@ func (w *write) refuseEarly(ctx context.Context) *web.Response {
 	return refusal(w.Request, err)
 }
 
-// open stores the open rows. It is the request's BeforeWrite, which the proxy app calls when the write is authorized and
-// its body complete.
+// open stores the open rows, which record that the write is about to begin. It is the request's BeforeWrite, which the
+// proxy app calls when the write is authorized and its body complete. A request that writes in several steps calls it
+// several times. The later calls do nothing, unless the rows are older than reopenAfter. An error prevents the write.
 func (w *write) open(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -99,7 +102,9 @@ func (w *write) open(ctx context.Context) error {
 	return w.err
 }
 
-// finish returns the response for the client, once the rows of an acknowledged write are closed.
+// finish settles the write's open rows and returns the response for the client. It closes the rows if the write has taken
+// effect, removes them if it was refused, and leaves them to the queue's consumer if the outcome is unknown. If the rows
+// could not be opened or closed, the client gets 503 instead of resp.
 func (w *write) finish(ctx context.Context, resp *web.Response) *web.Response {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -125,8 +130,8 @@ func isUnknown(status int) bool {
 	return status >= statusClientGone && status != http.StatusInsufficientStorage || status == http.StatusRequestTimeout
 }
 
-// tookEffect reports whether a response shows a stored write. The deletion of a missing key leaves a tombstone or a
-// delete marker.
+// tookEffect reports whether a response shows that the write was stored. That can include a 404, because the DELETE of a
+// missing key still stores a tombstone or a delete marker.
 func (w *write) tookEffect(resp *web.Response) bool {
 	deletesKey := w.Request.Method == http.MethodDelete && w.Version() == ""
 	if deletesKey && resp.Status == http.StatusNotFound {
@@ -158,7 +163,9 @@ func (w *write) close(ctx context.Context, resp *web.Response) error {
 	return submit(ctx, &b)
 }
 
-// latestSettings returns the bucket's settings at the end of the write. It reads them again only if a promise depends on that.
+// latestSettings returns the bucket's settings at the end of the write. In a strong policy it gets the latest ones,
+// because a rule applies to every write that ends after the rule was acknowledged. In an eventual policy it does so only
+// for a write so slow that the scan of a new replication rule may have missed it.
 func (w *write) latestSettings(ctx context.Context) *info.ContainerInfo {
 	if info.Strong(w.Request, w.Bucket) {
 		return info.Latest(ctx, w.filter.Next, w.Request, w.Key.Parent())

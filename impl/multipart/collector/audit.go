@@ -78,7 +78,8 @@ type audit struct {
 	unreachable bool
 }
 
-// findCandidates adds the parts in a container that nothing under their own key refers to.
+// findCandidates adds to a.found the parts in a container that no manifest under their upload's own key refers to. They
+// are only candidates, because a manifest under another key may still refer to them.
 func (a *audit) findCandidates(ctx context.Context, container swift.Path) error {
 	h, _, err := a.Head(ctx, container)
 	if err != nil {
@@ -108,6 +109,8 @@ func (a *audit) findCandidates(ctx context.Context, container swift.Path) error 
 	return nil
 }
 
+// unreferenced returns the parts of an upload that no manifest under its key refers to. It returns none if the upload is
+// still in progress, or if it may have a manifest that cannot be read now.
 func (a *audit) unreferenced(ctx context.Context, u multipart.Upload) (Orphans, error) {
 	o := Orphans{Upload: u}
 	_, open, err := a.Head(ctx, u.Marker())
@@ -170,7 +173,9 @@ func (a *audit) segmentsOf(ctx context.Context, p swift.Path, row multipart.Row)
 	return a.Segments(ctx, p) // a missing one may have arrived since
 }
 
-// checkMissing fails if a listed manifest may be on nodes that the ring no longer names or that have not responded.
+// checkMissing is called for an object that is listed but was not found. Without a tombstone, it may be on nodes that the
+// ring no longer names or that have not responded. checkMissing then sets a.unreachable, and returns an error if the row
+// may be that of a manifest, which could refer to any part.
 func (a *audit) checkMissing(ctx context.Context, p swift.Path, row multipart.Row) error {
 	unreachable, err := a.IsOnlyListed(ctx, p)
 	if a.unreachable = a.unreachable || unreachable; err == nil && unreachable && row.MayBeManifest() {
@@ -215,8 +220,9 @@ func RemoveOrphans(ctx context.Context, s *multipart.Store, first, second []Orph
 	return total, nil
 }
 
-// close aborts an upload that has survived its bucket, and reports whether its parts may be deleted. A client
-// may have created the bucket again, and can then complete the upload.
+// close reports whether the parts may be deleted. If the upload is still open although its bucket was deleted, close
+// first aborts it. Otherwise a client could create the bucket again, and complete the upload while its parts are being
+// deleted. It returns false if the bucket exists again, or if another request has changed the record.
 func (o Orphans) close(ctx context.Context, s *multipart.Store) (bool, error) {
 	if o.open == nil {
 		return true, nil

@@ -164,6 +164,7 @@ func (c *Collector) wait(ctx context.Context) error {
 	return nil
 }
 
+// space returns the free space in the file system of Devices, and whether it is below MinFreePercent.
 func (c *Collector) space() (free uint64, low bool) {
 	if c.cfg.MinFreePercent == 0 {
 		return 0, false
@@ -172,6 +173,7 @@ func (c *Collector) space() (free uint64, low bool) {
 	return st.Avail, err == nil && st.Avail < st.Total/100*c.cfg.MinFreePercent
 }
 
+// grace returns the time that must pass between the two checks of an upload. It is zero while space is low.
 func (c *Collector) grace() time.Duration {
 	if _, low := c.space(); low {
 		return 0
@@ -188,7 +190,8 @@ func (c *Collector) owns(name string) bool {
 	return int64(h.Sum32())%max(c.cfg.Processes, 1) == c.cfg.Process
 }
 
-// collect makes a pass over the hints.
+// collect makes a pass over the hints, and examines the uploads of this process that are due for their first or second
+// check. It also keeps up the heartbeat, from which proxies learn that a collector is running.
 func (c *Collector) collect(ctx context.Context) {
 	if exists, err := c.store.Heartbeat(ctx); !exists || err != nil {
 		c.warn(ctx, "cannot read the queue of multipart uploads", err)
@@ -221,11 +224,14 @@ func (c *Collector) collect(ctx context.Context) {
 	}
 }
 
+// due reports whether the grace period has passed since the hint's first check.
 func (c *Collector) due(h *multipart.Hint) bool {
 	return !c.host.Clock.Now().Before(h.Checked.Add(c.grace()))
 }
 
-// examine makes the first or the second check of a hinted upload.
+// examine checks the upload that a hint names. The first check saves a digest of its findings in the hint. If a second
+// check finds the same after the grace period, examine deletes the unreferenced parts and the hint. If it finds something
+// else, the grace period starts again. A hint that names a container is passed to endUploads instead.
 func (c *Collector) examine(ctx context.Context, finder *multipart.Finder, name string) (Freed, error) {
 	hint, err := c.store.ReadHint(ctx, name)
 	if hint == nil {
@@ -281,7 +287,9 @@ func (c *Collector) examine(ctx context.Context, finder *multipart.Finder, name 
 	return Freed{}, nil
 }
 
-// endUploads deletes the parts of the uploads in a container that the deletion of their bucket has ended.
+// endUploads handles the parts container of a bucket that was deleted. It deletes the parts of the uploads that began
+// before the deletion, and leaves those of a new bucket with the same name. If a request still holds an upload's lease,
+// it queues a hint for that upload instead.
 func (c *Collector) endUploads(ctx context.Context, finder *multipart.Finder, container swift.Path) (total Freed, err error) {
 	name, _ := objectlock.BucketOf(container.Container)
 	bucket, _, err := c.store.Head(ctx, swift.Path{Account: container.Account, Container: name})
@@ -314,7 +322,8 @@ func (c *Collector) endUploads(ctx context.Context, finder *multipart.Finder, co
 	return total, nil
 }
 
-// sweep queues a hint for each upload that is neither open nor a live object.
+// sweep reads the records of all uploads of this process, and queues the hints that requests have failed to queue; see
+// sweepOne.
 func (c *Collector) sweep(ctx context.Context) {
 	// Records can exist without the queue, if no request has succeeded in queuing a hint yet.
 	if h, exists, err := c.store.Head(ctx, swift.Path{Account: multipart.Account}); !exists || h.Get("X-Account-Container-Count") == "0" {
@@ -334,6 +343,8 @@ func (c *Collector) sweep(ctx context.Context) {
 	}
 }
 
+// sweepOne queues a hint for an upload, unless its parts are evidently in use: it is completed and its object exists, or
+// it is open and both its marker and its bucket exist.
 func (c *Collector) sweepOne(ctx context.Context, name string) error {
 	r, err := c.store.LoadNamed(ctx, name)
 	if err != nil || !r.Stored() {

@@ -31,8 +31,12 @@ type findings struct {
 	policyErr error
 }
 
-// check finds out whether an upload is closed and which of its parts are referenced. It also
-// finishes or rolls back what a failed request has left. The record's lease must have expired.
+// check finds out which parts of an upload are referenced, and whether the upload is closed, so that no new manifest can
+// appear. The record's lease must have expired.
+//
+// It also repairs what a failed request has left. It marks the record as completed if a manifest was written, aborts the
+// upload if its bucket's deletion has ended it, and otherwise reopens a record whose lease has expired. It deletes the
+// marker of a closed record.
 func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclaimAge time.Duration) (*findings, error) {
 	// The marker is read first: a Python proxy deletes it after it has written the manifest.
 	marker, open, err := f.Head(ctx, r.Marker())
@@ -45,6 +49,7 @@ func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclai
 	}
 	switch {
 	case err != nil:
+	// A manifest has taken effect, but the record does not say so yet.
 	case r.State != multipart.Completed && (refs.Committed || refs.Written && (!open || r.Closed())):
 		done := r.Completed(refs)
 		if !open && !r.Closed() {
@@ -96,7 +101,8 @@ func (f *findings) digest() string {
 	return hex.EncodeToString(h.Sum(nil)[:8])
 }
 
-// remove deletes the marker and the unreferenced parts of a closed upload.
+// remove deletes the marker and the unreferenced parts of a closed upload. It keeps all parts if a manifest under another
+// name shares them, or if container sync would forward their deletion to a cluster that may still need them.
 func (f *findings) remove(ctx context.Context, s *multipart.Store) (Freed, error) {
 	if !f.closed {
 		return Freed{}, nil
@@ -170,9 +176,9 @@ func deleteParts(ctx context.Context, s *multipart.Store, u multipart.Upload, pa
 // MaxManifestWrite is longer than the lease of any request that writes a manifest.
 const MaxManifestWrite = 30 * time.Minute
 
-// CollectNow deletes the unreferenced parts of an upload after a single check. The caller has
-// closed the record and deleted the marker, or the bucket's deletion has ended the upload. If a manifest write may be in flight, the parts are left
-// to the daemon. A hint remains in any case, for parts that are in flight or not listed yet.
+// CollectNow deletes the unreferenced parts of an upload after a single check, without a grace period. The caller has
+// closed the record and deleted the marker, or the bucket's deletion has ended the upload. If a manifest write may be in
+// flight, the parts are left to the daemon. A hint remains in any case, for parts that are in flight or not listed yet.
 func CollectNow(ctx context.Context, f *multipart.Finder, r *multipart.Record) (Freed, error) {
 	hint, err := f.EnsureHint(ctx, r.Upload)
 	if err != nil {

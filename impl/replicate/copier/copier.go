@@ -65,8 +65,9 @@ type Job struct {
 	Progress func(int)
 }
 
-// Copy copies a version that is no delete marker. It reports whether the ETag has confirmed the content. After an error, the
-// destination may have the version or not.
+// Copy copies a version, which must not be a delete marker. It keeps the source's layout, one PUT or the same parts, so
+// that the destination computes the same ETag. Where that is impossible, it uploads ranges of its own choice. verified
+// reports that the ETag has confirmed the content. After an error, the destination may or may not have the version.
 func (j Job) Copy(ctx context.Context) (verified bool, err error) {
 	switch v := j.Version; {
 	case multipartETag.MatchString(v.ETag):
@@ -95,7 +96,8 @@ func IsGone(err error) bool {
 	return s3.Status(err) == http.StatusNotFound && !s3.HasCode(err, "NoSuchBucket") || s3.Status(err) == http.StatusMethodNotAllowed
 }
 
-// open opens a piece of the version.
+// open starts a GET of the version, or of one of its parts or ranges. It returns ErrChanged if the source no longer has
+// the version with the expected ETag. Reads from the body are reported to j.Progress.
 func (j Job) open(ctx context.Context, p s3.Piece) (*s3.Object, io.ReadCloser, error) {
 	o, body, err := j.From.Get(ctx, j.Version, p)
 	switch status := s3.Status(err); {
@@ -110,7 +112,8 @@ func (j Job) open(ctx context.Context, p s3.Piece) (*s3.Object, io.ReadCloser, e
 	return o, counted{body, j.Progress}, nil
 }
 
-// header returns the header that creates an object like o.
+// header returns the request header that gives the copy the metadata, tags and lock of o, and j.Metadata. It reads the
+// tags from the source, and omits a retention that ends within LockMargin.
 func (j Job) header(ctx context.Context, o *s3.Object) (h http.Header, err error) {
 	var tags url.Values
 	if o.HasTags {
@@ -123,6 +126,9 @@ func (j Job) header(ctx context.Context, o *s3.Object) (h http.Header, err error
 	return h, err
 }
 
+// whole copies the version with a single PUT. If the ETag is an MD5, it is sent as Content-MD5, so that the destination
+// verifies the content. The ETag of an object that is encrypted with KMS only looks like an MD5, which gives
+// errNeedsRanges.
 func (j Job) whole(ctx context.Context) (verified bool, err error) {
 	o, body, err := j.open(ctx, s3.Piece{})
 	if err != nil {
@@ -151,7 +157,8 @@ func (j Job) whole(ctx context.Context) (verified bool, err error) {
 // opener opens the part with a number, which begins at an offset.
 type opener func(ctx context.Context, number int, offset int64) (*s3.Object, io.ReadCloser, error)
 
-// partsOfSource is the opener that keeps the source's parts.
+// partsOfSource is the opener that reads the source's own parts by number, so that the copy gets the same multipart ETag.
+// It returns errNeedsRanges if the source cannot serve parts, or if the size of a part is outside S3's limits.
 func (j Job) partsOfSource(ctx context.Context, number int, offset int64) (*s3.Object, io.ReadCloser, error) {
 	o, body, err := j.open(ctx, s3.Piece{Part: number})
 	if status := s3.Status(err); status == http.StatusBadRequest || status == http.StatusRequestedRangeNotSatisfiable || status == http.StatusNotImplemented {
@@ -167,7 +174,8 @@ func (j Job) partsOfSource(ctx context.Context, number int, offset int64) (*s3.O
 	return o, body, nil
 }
 
-// ranges is the opener that chooses its own parts.
+// ranges is the opener for a version whose own parts cannot be used. It reads byte ranges of minRange, or larger ones if
+// there would be more than maxRanges.
 func (j Job) ranges(ctx context.Context, _ int, offset int64) (*s3.Object, io.ReadCloser, error) {
 	size := j.Version.Size
 	length := min(max(minRange, size/maxRanges+1), size-offset)
@@ -185,7 +193,9 @@ func (j Job) ranges(ctx context.Context, _ int, offset int64) (*s3.Object, io.Re
 	return o, body, err
 }
 
-// inParts makes a multipart upload. asSource reports that its parts are meant to be the source's.
+// inParts copies the version as a multipart upload, which it aborts after a failure. asSource reports that open returns
+// the source's own parts, so that a different ETag indicates damaged content (ErrMismatch). If the ETag differs for
+// another reason, a destination that is not Foreign is told to store the source's ETag.
 func (j Job) inParts(ctx context.Context, open opener, asSource bool) (verified bool, err error) {
 	t := &transfer{Job: j, open: open}
 	defer func() {
@@ -221,6 +231,8 @@ type transfer struct {
 	hasKMS bool
 }
 
+// copyPart copies the next part. The first call also creates the upload, whose metadata comes from the source's response.
+// After an error, it can be called again for the same part.
 func (t *transfer) copyPart(ctx context.Context) error {
 	o, body, err := t.open(ctx, t.parts+1, t.offset)
 	if err != nil {
@@ -242,6 +254,7 @@ func (t *transfer) copyPart(ctx context.Context) error {
 	return err
 }
 
+// etagOfParts returns S3's ETag for a multipart object: the MD5 of the parts' MD5s, a hyphen, and the number of parts.
 func etagOfParts(etags []string) string {
 	sum := md5.New()
 	for _, etag := range etags {

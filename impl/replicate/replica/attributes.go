@@ -25,6 +25,7 @@ type sides struct {
 	retention s3.Retention
 }
 
+// readSides reads what is needed to compare a version with its copy have: the source's metadata, and the tags of both.
 func (k Key) readSides(ctx context.Context, v Version, have *s3.Object) (s sides, err error) {
 	if s.want, err = k.head(ctx, v); err != nil {
 		return s, err
@@ -64,12 +65,14 @@ func (k Key) differences(ctx context.Context, v Version, have *s3.Object) (all [
 	return all, s, nil
 }
 
-// catchUp gives a copy that exists already all attributes of its version. An earlier attempt may have made it before they changed.
+// catchUp updates the tags, the retention and the legal hold of an existing copy. An earlier attempt may have made the
+// copy before they were changed at the source.
 func (k Key) catchUp(ctx context.Context, v Version, have *s3.Object) error {
 	return k.update(ctx, v, have, false, Tags, Retention, Hold)
 }
 
-// update gives a copy some attributes of its version. hasChanged reports that a client has changed them at the source.
+// update sends the named attributes of a version to its copy have, where that is needed. hasChanged reports that a client
+// has changed them at the source. If have differs in its content, it is not a copy of v, and update returns an error.
 func (k Key) update(ctx context.Context, v Version, have *s3.Object, hasChanged bool, attributes ...Attribute) error {
 	all, s, err := k.differences(ctx, v, have)
 	if slices.Contains(all, content) {
@@ -103,10 +106,13 @@ type change struct {
 	want, have, merged string
 }
 
-// plan reports whether to send the value, and the history to send with it. A value without a history replaces the destination's.
+// plan decides whether to send the source's tags or legal hold to the destination, and which history to send along. A
+// history records the changes of the value, so that another apus can merge changes made on both sides. A value that is
+// sent without a history simply replaces the destination's.
 func (c change) plan() (history string, sends bool) {
 	isRecorded := c.want != replication.Unchanged
 	switch {
+	// The destination can merge. Send if it lacks one of the source's changes, or has the same history but another value.
 	case c.have != "" && isRecorded:
 		return c.want, c.merged != c.have || c.differs && c.want == c.have
 	case c.hasChanged: // the destination or the proxy that has changed it keeps no histories
@@ -119,6 +125,7 @@ func (c change) plan() (history string, sends bool) {
 	return replication.Unchanged, c.differs && c.have == replication.Unchanged
 }
 
+// updateTags sends the source's tags to the copy, if change.plan decides so.
 func (k Key) updateTags(ctx context.Context, s sides, c change) error {
 	want, _ := replication.ParseTagsHistory(s.want.TagsHistory)
 	have, _ := replication.ParseTagsHistory(s.have.TagsHistory)
@@ -130,6 +137,7 @@ func (k Key) updateTags(ctx context.Context, s sides, c change) error {
 	return k.To.SetTagsWith(ctx, s.have.Version, s.wantTags, headerOf(replication.TagsHistoryHeader, history))
 }
 
+// updateHold sends the source's legal hold to the copy, if change.plan decides so.
 func (k Key) updateHold(ctx context.Context, s sides, c change) error {
 	want, _ := replication.ParseHoldHistory(s.want.HoldHistory)
 	have, _ := replication.ParseHoldHistory(s.have.HoldHistory)
@@ -145,6 +153,8 @@ func (k Key) updateHold(ctx context.Context, s sides, c change) error {
 	return err
 }
 
+// updateRetention gives the copy the source's retention, if its own protects it less (see covers). That only extends the
+// retention, with one exception: compliance mode replaces governance mode even if it ends earlier, which is logged.
 func (k Key) updateRetention(ctx context.Context, s sides, c change) error {
 	have, want := s.have.Lock.Retention, s.retention
 	if !c.differs {
@@ -184,6 +194,8 @@ func covers(have, want s3.Retention) bool {
 	return want.Mode == "" || have.Until >= want.Until && !isWeaker
 }
 
+// withoutSource returns a copy of o without replication.SourceMeta. Replication adds that item itself, so it must not
+// count as a difference in the metadata.
 func withoutSource(o *s3.Object) *s3.Object {
 	own := *o
 	own.Metadata = o.Metadata.Clone()

@@ -9,7 +9,8 @@ import (
 	"apus/impl/swift"
 )
 
-// Compare returns for each of some versions, which are sorted oldest first, how the destination differs, or "".
+// Compare compares versions, which are sorted oldest first, with their copies at the destination. For each it returns a
+// reason such as "it is missing", or "" if it has found no difference.
 func (k Key) Compare(ctx context.Context, versions []Version) (reasons []string, err error) {
 	if err := k.checkName(); err != nil || len(versions) == 0 {
 		return nil, err
@@ -42,6 +43,8 @@ type comparison struct {
 
 const missing = "it is missing"
 
+// next compares the next version with its copy, and returns the first difference, or "". At a store that orders versions
+// by their arrival, it also checks that the copy follows that of the previous version.
 func (c *comparison) next(ctx context.Context, v Version) (reason string, err error) {
 	var have *s3.Object
 	switch {
@@ -75,7 +78,9 @@ func (c *comparison) next(ctx context.Context, v Version) (reason string, err er
 	return "", err
 }
 
-// nextMarker compares a delete marker. Some stores keep none that would hide nothing.
+// nextMarker compares a delete marker at a store that orders versions by their arrival. Delete markers have no metadata
+// to identify them, so any that follows the previous copy counts. None is required if no copy precedes it, or another
+// delete marker does, because some stores do not keep a delete marker that would hide nothing.
 func (c *comparison) nextMarker() string {
 	if c.previous < 0 || c.history[c.previous].Marker {
 		return ""

@@ -26,8 +26,11 @@ type entry struct {
 // history holds the newest entries of a key, oldest first.
 type history []entry
 
-// history reads back to the copy of a version, or of an older one. It also ends at an entry from before that version was written.
-// If like is not nil, it skips the entries whose listing shows another size.
+// history reads the newest versions and delete markers of the key at the destination, and returns them oldest first. It
+// stops at the copy of the source's version back, or at the first version that is older. If back is zero, it reads all.
+//
+// Each version costs a HEAD. A caller that seeks one copy can pass the source's object as like, to skip the delete
+// markers and the versions of another size.
 func (k Key) history(ctx context.Context, back swift.Timestamp, like *s3.Object) (h history, err error) {
 	for v, err := range k.To.Versions(ctx, k.Name) {
 		if err == nil && like != nil && (v.Marker || v.Size != like.Size) {
@@ -54,7 +57,9 @@ func (k Key) history(ctx context.Context, back swift.Timestamp, like *s3.Object)
 	return h, nil
 }
 
-// position returns the ID that a version has at the source. For one that is no copy, such as the original of an import, it is an upper bound.
+// position returns the entry's place in the source's order of versions. For a copy, that is its ID at the source. Any
+// other entry, such as the original of an imported version, has only its Last-Modified in seconds, so position returns
+// the end of that second.
 func (e entry) position() swift.Timestamp {
 	if e.source.IsZero() {
 		return swift.NewTimestamp((e.Modified+1)*swift.TicksPerSecond, 0)
@@ -62,7 +67,8 @@ func (e entry) position() swift.Timestamp {
 	return e.source
 }
 
-// copyIn returns the newest copy of a version, or nil. The original of an imported version counts as one.
+// copyIn returns the newest copy of a version in h, or nil. If the version was imported from the destination, the
+// original there counts as a copy. It has no replication.SourceMeta, and is recognized by its time, ETag and size.
 func (k Key) copyIn(ctx context.Context, h history, v Version) (*s3.Object, error) {
 	var original *s3.Object
 	for _, e := range slices.Backward(h) {
@@ -80,6 +86,7 @@ func (k Key) copyIn(ctx context.Context, h history, v Version) (*s3.Object, erro
 	return original, nil
 }
 
+// placeOf returns the index of an object in h, or -1.
 func (h history) placeOf(o *s3.Object) int {
 	return slices.IndexFunc(h, func(e entry) bool { return e.Object == o })
 }
@@ -108,8 +115,12 @@ type top struct {
 	markers int
 }
 
-// plan returns what to copy of the candidates, which are sorted oldest first. outOfOrder reports that those will follow
-// a newer version or delete marker, so that the copies must go on to the source's newest.
+// plan returns the candidates to copy, given t, the newest entries at the destination. The candidates are sorted oldest
+// first. The destination orders versions by their arrival, so once one candidate is copied, all later ones must be copied
+// too, even if it has them already.
+//
+// outOfOrder reports that the first copy will land on top of a newer version or delete marker. The caller must then go on
+// copying up to the source's newest version, so that the right one ends up current.
 func plan(candidates []candidate, t top) (copies []Version, outOfOrder bool) {
 	for _, c := range candidates {
 		isBelow := !c.At.After(t.version)
@@ -131,6 +142,11 @@ func plan(candidates []candidate, t top) (copies []Version, outOfOrder bool) {
 	return copies, outOfOrder
 }
 
+// addInOrder is Add for a store that orders versions by their arrival. It reads what the destination has, copies the
+// missing versions in order (see plan), and updates the attributes of the wanted versions that were there already.
+//
+// If newer versions must be copied again, each copy but the last records the ID of the last one in its
+// replication.SourceMeta. After an interruption, the next call finds that ID as replayUntil, and finishes the sequence.
 func (k Key) addInOrder(ctx context.Context, wanted []Version) error {
 	h, err := k.history(ctx, wanted[0].At, nil)
 	if err != nil {
@@ -189,7 +205,9 @@ func (k Key) addInOrder(ctx context.Context, wanted []Version) error {
 	return nil
 }
 
-// candidates returns the wanted versions, and the selected ones from the beginning of a history up to an ID.
+// candidates returns the versions that may have to be copied, oldest first, and for each whether h has a copy of it. They
+// are the wanted ones, and those that the rules select up to the ID until. If h is only the newest part of the key's
+// history, the selected ones begin after its oldest entry.
 func (k Key) candidates(ctx context.Context, h history, wanted []Version, until swift.Timestamp) (all []candidate, err error) {
 	var after swift.Timestamp
 	if len(h) > 0 && !h[0].Marker && !h[0].position().After(wanted[0].At) { // otherwise h has the whole key

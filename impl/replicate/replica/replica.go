@@ -96,7 +96,8 @@ type Key struct {
 	Log      *slog.Logger
 }
 
-// checkName refuses a key that the destination may take for another.
+// checkName returns an error for a key such as "a//b" or "a/../b", if the destination may treat keys as file paths. The
+// copy could then overwrite another key.
 func (k Key) checkName() error {
 	if name := "/" + strings.TrimSuffix(k.Name, "/"); !k.To.exactKeys && (path.Clean(name) != name || name == "/") {
 		return fmt.Errorf("the destination may take the key %q for another, because it has an empty part, . or ..; rename it", k.Name)
@@ -104,10 +105,13 @@ func (k Key) checkName() error {
 	return nil
 }
 
-// isFolder reports whether the destination may keep only the current version of the key, as MinIO does.
+// isFolder reports whether the key ends in a slash and the destination may treat it as a directory. MinIO keeps only the
+// current version of such a key.
 func (k Key) isFolder() bool { return !k.To.exactKeys && strings.HasSuffix(k.Name, "/") }
 
-// Add makes the destination have some versions, which are sorted oldest first.
+// Add copies the wanted versions, which are sorted oldest first, unless the destination has them. Existing copies get the
+// current tags and lock. At a destination that keeps IDs, a refused version does not stop the others, but its error is
+// returned.
 func (k Key) Add(ctx context.Context, wanted []Version) error {
 	if err := k.checkName(); err != nil || len(wanted) == 0 {
 		return err
@@ -125,6 +129,9 @@ func (k Key) Add(ctx context.Context, wanted []Version) error {
 	return refusal
 }
 
+// addWithID copies a version to a destination that keeps version IDs. If the copy exists already, it updates its tags and
+// lock instead. A conflict over the timestamp can mean that the destination has the version as its null version, which
+// findID misses. That then counts as the copy.
 func (k Key) addWithID(ctx context.Context, v Version) error {
 	have, err := k.findID(ctx, v)
 	if err == nil && have == nil {
@@ -141,7 +148,8 @@ func (k Key) addWithID(ctx context.Context, v Version) error {
 	return k.catchUp(ctx, v, have)
 }
 
-// findNull returns the destination's null version if v is a copy of that, and otherwise nil. No ID leads to it while it is current.
+// findNull returns the destination's null version if it has the time and the ETag of v, and otherwise nil. findID does
+// not find a null version while that is current, because it can then be read only by the ID "null".
 func (k Key) findNull(ctx context.Context, v Version) (*s3.Object, error) {
 	have, err := k.To.Head(ctx, s3.Version{Key: k.Name, ID: nullID})
 	if copier.IsGone(err) || err == nil && !isDated(have, v) {
@@ -156,14 +164,16 @@ func (k Key) findNull(ctx context.Context, v Version) (*s3.Object, error) {
 	return have, nil
 }
 
-// isDated reports whether an object has the time of a version, however its store rounds that.
+// isDated reports whether o was last modified at the time of v. It allows for one second, because stores round
+// differently.
 func isDated(o *s3.Object, v Version) bool {
 	seconds := v.At.Time().Unix()
 	return max(o.Modified-seconds, seconds-o.Modified) <= 1
 }
 
-// Update gives the copy of a version one of its attributes. It does nothing if there is no copy. hasChanged is false if the write
-// that was to change the attribute may have had no effect.
+// Update copies one attribute of a version (its tags, retention or legal hold) to the destination. It does nothing if the
+// destination has no copy of the version. hasChanged is false if the client's write of the attribute may have had no
+// effect.
 func (k Key) Update(ctx context.Context, v Version, a Attribute, hasChanged bool) error {
 	if k.checkName() != nil { // it has no copy
 		return nil
@@ -175,7 +185,9 @@ func (k Key) Update(ctx context.Context, v Version, a Attribute, hasChanged bool
 	return k.update(ctx, v, have, hasChanged, a)
 }
 
-// findOriginal returns the destination's version of which v is a copy under another ID, or nil.
+// findOriginal serves buckets that replicate to each other, where v may be a replica that came from the destination. If v
+// got a new ID here, its replication.SourceMeta holds the original ID. findOriginal returns the destination's version
+// with that ID and the same ETag, or nil.
 func (k Key) findOriginal(ctx context.Context, v Version) (*s3.Object, error) {
 	own, err := k.head(ctx, v)
 	if err != nil {
@@ -193,7 +205,8 @@ func (k Key) findOriginal(ctx context.Context, v Version) (*s3.Object, error) {
 	return have, nil
 }
 
-// find returns the copy of a version, or nil. Only a store that keeps IDs can have that of a delete marker found.
+// find returns the destination's counterpart of a version, or nil. That is its copy, or its original if v is a replica
+// that came from the destination. A delete marker can be found only at a destination that keeps IDs.
 func (k Key) find(ctx context.Context, v Version) (*s3.Object, error) {
 	if v.Replica && !v.Marker && k.To.isApus {
 		if original, err := k.findOriginal(ctx, v); original != nil || err != nil {
@@ -218,6 +231,8 @@ func (k Key) find(ctx context.Context, v Version) (*s3.Object, error) {
 	return have, err
 }
 
+// findID returns the destination's version or delete marker whose ID is v.At, or nil. S3 responds to the HEAD of a delete
+// marker with 405.
 func (k Key) findID(ctx context.Context, v Version) (*s3.Object, error) {
 	at := s3.Version{Key: k.Name, ID: v.At.Internal()}
 	have, err := k.To.Head(ctx, at)
@@ -231,6 +246,7 @@ func (k Key) findID(ctx context.Context, v Version) (*s3.Object, error) {
 	return have, err
 }
 
+// head reads the metadata of a version at the source. It returns copier.ErrChanged if the version is gone.
 func (k Key) head(ctx context.Context, v Version) (*s3.Object, error) {
 	o, err := k.From.Head(ctx, s3.Version{Key: k.Name, ID: v.ID})
 	if copier.IsGone(err) {
@@ -239,7 +255,9 @@ func (k Key) head(ctx context.Context, v Version) (*s3.Object, error) {
 	return o, err
 }
 
-// copy creates a version or a delete marker at the destination, with an additional header.
+// copy creates a version or a delete marker at the destination. h identifies the source's version: it has the timestamp
+// for a destination that keeps IDs, and replication.SourceMeta for any other. In the second case, copy reads the key back
+// to check that the version was really stored.
 func (k Key) copy(ctx context.Context, v Version, h http.Header) error {
 	if v.Marker {
 		return k.To.Delete(ctx, s3.Version{Key: k.Name}, h)
@@ -274,7 +292,8 @@ func (k Key) copy(ctx context.Context, v Version, h http.Header) error {
 	return nil
 }
 
-// mayBeNull reports whether an object counts as a copy although it has no version ID.
+// mayBeNull reports whether an object counts as a copy although it has no version ID. That is so only for an empty object
+// that the destination may treat as a directory; see isFolder.
 func (k Key) mayBeNull(o *s3.Object) bool { return k.isFolder() && o.Size == 0 }
 
 const nullID = "null"
