@@ -15,7 +15,7 @@ const (
 	noKMSAPI   = "apus does not implement MinIO's KMS API. Configure root secrets in the keymaster filter (with apus aio: --encrypt)."
 	noMetrics  = "apus does not serve MinIO's metrics. Set prometheus_port, and scrape /metrics on that port."
 	noSTS      = "This cluster does not serve STS or IAM. Add the iam filter to the pipeline in proxy-server.conf. For temporary access, presigned URLs work without it."
-	noReplicas = "apus does not implement MinIO's bucket replication. Use container sync or mc mirror instead."
+	noReplicas = "apus does not implement MinIO's extensions to bucket replication. Run apus replication status or apus replication compare instead."
 )
 
 var (
