@@ -99,14 +99,6 @@ func TestHostileTextStaysText(t *testing.T) {
 	at := eval[[2]float64](p, `canvas.scrollIntoView(), pointOf(bars.find(b => b.c === "violation"))`)
 	p.do(chromedp.MouseEvent("mouseMoved", at[0], at[1]))
 	assert.Contains(t, p.text("#tip"), hostile)
-
-	const picture = `document.querySelector("iframe").contentDocument`
-	p.click("#pictures summary")
-	p.do(chromedp.Poll[chromedp.Void](picture + `.querySelector("svg rect") !== null`))
-	p.holds(`[...` + picture + `.querySelectorAll("svg rect")].every(rect => {
-		for (const type of ["mouseover", "mousemove"]) rect.dispatchEvent(new MouseEvent(type));
-		return ` + picture + `.querySelector(".injected") === null;
-	})`)
 	p.holds(`document.querySelector(".injected") === null`)
 	p.screenshot("hostile.png")
 }

@@ -40,7 +40,7 @@ func TestContainers(t *testing.T) {
 	})
 	t.Run("Faults", func(t *testing.T) {
 		skipIfShort(t)
-		testFaults(t, deploy(t, pool, image, fastUpdates))
+		testFaults(t, deploy(t, pool, image, withBothPolicies))
 	})
 	t.Run("Consistency", func(t *testing.T) { testConsistency(t, deploy(t, pool, image, twoConsistencies)) })
 }
@@ -59,10 +59,6 @@ func waitForAllReplicas(c *layout.Cluster) {
 	c.Proxy = slices.Concat(c.Container, []string{"post_quorum_timeout = 30"})
 	c.Object = slices.Concat(c.Container, []string{"container_update_timeout = 30"})
 }
-
-// fastUpdates makes the updaters deliver updates delayed by a fault while the test waits. It
-// suits only clusters with few Swift containers, because every pass reads all of them.
-func fastUpdates(c *layout.Cluster) { c.Updater = []string{"interval = 5"} }
 
 const (
 	proxyPort    = 8080

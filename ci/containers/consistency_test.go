@@ -104,14 +104,36 @@ func testConsistency(t *testing.T, d *deployment) {
 	// The wipe is last, because without a replicator the emptied disk never votes again.
 	outages := []outage{{kind: "kill", node: "node1"}, {kind: "partition", node: "node2"}, {kind: "restart", node: "node3", wipe: true}}
 	checkers := []*checker{{api: "swift", policy: strongPolicy}, {api: "s3", policy: strongPolicy}, {api: "swift", policy: eventualPolicy}}
+	stop := d.startCheckers(t, checkers, func(*consistency.Options) {})
+	defer stop()
+	runPhase(t, "no fault", checkers)
+	for _, o := range outages {
+		name := o.kind + " " + o.node
+		if err := d.during(t.Context(), o, func() { runPhase(t, name, checkers) }); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		time.Sleep(suppression)
+		runPhase(t, "after "+name, checkers)
+	}
+	stop()
+	for _, c := range checkers {
+		t.Run(c.String(), c.verify)
+	}
+}
+
+// startCheckers starts the clients of the checkers. They run until stop is called, which waits for the reports.
+func (d *deployment) startCheckers(t *testing.T, checkers []*checker, adapt func(*consistency.Options)) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	defer running.Wait()
-	defer cancel()
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
 	allStarted := make(chan struct{}) // no client runs until then, because a setup fails on a single 503
 	for _, c := range checkers {
 		started := make(chan struct{})
 		o := d.checkerOptions(c)
+		adapt(&o)
 		o.Started = func(string) {
 			close(started)
 			select {
@@ -128,24 +150,12 @@ func testConsistency(t *testing.T, d *deployment) {
 		select {
 		case <-started:
 		case <-failed:
+			stop()
 			t.Fatalf("%s: %v", c, c.err)
 		}
 	}
 	close(allStarted)
-	runPhase(t, "no fault", checkers)
-	for _, o := range outages {
-		name := o.kind + " " + o.node
-		if err := d.during(ctx, o, func() { runPhase(t, name, checkers) }); err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		time.Sleep(suppression)
-		runPhase(t, "after "+name, checkers)
-	}
-	cancel()
-	running.Wait()
-	for _, c := range checkers {
-		t.Run(c.String(), c.verify)
-	}
+	return stop
 }
 
 func (d *deployment) checkerOptions(c *checker) consistency.Options {
@@ -190,6 +200,10 @@ func (c *checker) verify(t *testing.T) {
 	case c.policy == strongPolicy && c.report.CleanupError != nil:
 		t.Error(c.report.CleanupError)
 	}
+	c.saveIfFailed(t)
+}
+
+func (c *checker) saveIfFailed(t *testing.T) {
 	if t.Failed() {
 		dir := filepath.Join(artifactsDir, "consistency-"+c.String())
 		if err := errors.Join(os.MkdirAll(dir, 0o755), c.report.Save(dir)); err != nil {

@@ -17,7 +17,6 @@ import (
 	"apus/cmd/version"
 	"apus/sim/cover"
 	"apus/sim/engine"
-	"apus/sim/explore"
 	"apus/sim/scenario"
 )
 
@@ -81,8 +80,7 @@ func (s *settings) flags(cmd *cobra.Command) {
 	s.options.flags(f)
 	s.workerFlags(cmd)
 	cmd.PreRun = func(cmd *cobra.Command, _ []string) {
-		// The presets of general decide on their own duration.
-		if known := s.registry[s.scenario]; s.virtual > 0 && known != nil && slices.Contains(known.Options, explore.VaryOption) {
+		if known := s.registry[s.scenario]; s.virtual > 0 && known != nil && known.IgnoresDuration(s.options.values) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "apus-sim: --for has no effect on scenario %s; --stop-after limits the time of apus-sim run\n", s.scenario)
 		}
 	}
@@ -203,20 +201,7 @@ func (r registry) workerJob(job engine.Job) (engine.Job, error) {
 	if found := r[job.Scenario]; found != nil && found.Pick != nil {
 		job = found.Pick(job)
 	}
-	return r.resolveJob(job)
-}
-
-// resolveJob adds to a job's options the inputs that its seed generates, such as the fault
-// plan and the workload.
-func (r registry) resolveJob(job engine.Job) (engine.Job, error) {
-	found, err := r.find(job.Scenario)
-	if err != nil || found.Settle == nil {
-		return job, err
-	}
-	w := engine.NewWorld(job.Seed)
-	w.Scenario, w.For = job.Scenario, job.For
-	maps.Copy(w.Options, job.Options)
-	job.Options, err = found.Settle(w)
+	_, err := r.find(job.Scenario)
 	return job, err
 }
 

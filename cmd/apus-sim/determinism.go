@@ -89,16 +89,13 @@ type determinismCheck struct {
 	crashed int // runs that crashed or hung
 }
 
-// jobs yields one job for each seed. In every second run, the job gets the inputs that the
-// previous run generated as explicit options.
+// jobs yields one job for each seed. In every second run, the job gets the parts that the
+// previous run has reported as an explicit option.
 func (p *determinismCheck) jobs(run int, first, seeds uint64) iter.Seq[engine.Job] {
 	return func(yield func(engine.Job) bool) {
 		for i := range seeds {
 			job := p.s.job(first + i)
 			if run%2 == 1 {
-				if own, err := p.s.registry.resolveJob(job); err == nil { // otherwise the farm reports the error
-					job = own
-				}
 				if parts, some := p.parts[job.Seed]; some {
 					job = withOptions(job, engine.PartsOption, parts)
 				}

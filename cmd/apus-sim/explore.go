@@ -14,7 +14,6 @@ import (
 	"apus/sim/cover"
 	"apus/sim/engine"
 	"apus/sim/explore"
-	"apus/sim/scenario/harness"
 )
 
 func exploreCommand(s *settings) *cobra.Command {
@@ -26,9 +25,8 @@ func exploreCommand(s *settings) *cobra.Command {
 		Short: "Run a coverage-guided search",
 		Long: `Search for runs that cover new blocks of code in impl or hit new coverage marks (see
 apus-sim marks). They are saved in a corpus and mutated, most often those with the
-rarest coverage. In the scenario general, a mutation regenerates one part of the
-workload or the faults. In random and heal, it changes the fault plan, the cluster
-and the clients. Every run is checked as in apus-sim run.
+rarest coverage. A mutation regenerates one part of the workload or the faults.
+Every run is checked as in apus-sim run.
 
 In the root of the source tree, the command compiles a simulator with Go's coverage
 instrumentation. Elsewhere, or without Go, only the marks guide the search.
@@ -63,7 +61,7 @@ have. The next search runs the corpus first, so the corpus is also a regression 
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&s.scenario, "scenario", "random", "scenario to run: general, random or heal")
+	f.StringVar(&s.scenario, "scenario", "random", "scenario to run: general, or one of its presets")
 	f.StringVar(&corpus, "corpus", "out/corpus", "directory of saved runs")
 	f.IntVar(&e.runs, "runs", 0, "number of runs")
 	f.DurationVar(&e.stopAfter, "stop-after", 0, "stop after this wall-clock time, not counting compilation, for example 10m")
@@ -131,10 +129,7 @@ func (e *exploration) round(ctx context.Context, farm *engine.Farm) error {
 	if e.runs > 0 {
 		size = min(size, e.runs-e.sum.seeds)
 	}
-	runs, err := e.search.Round(size)
-	if err != nil {
-		return err
-	}
+	runs := e.search.Round(size)
 	type features struct{ marks, blocks []string }
 	reached := map[explore.Run]features{}
 	jobs := func(yield func(engine.Job) bool) {
@@ -144,9 +139,9 @@ func (e *exploration) round(ctx context.Context, farm *engine.Farm) error {
 			}
 		}
 	}
-	err = farm.Run(ctx, jobs, func(result engine.Result) {
+	err := farm.Run(ctx, jobs, func(result engine.Result) {
 		e.record(result)
-		r := explore.Run{Seed: result.Seed, Plan: result.Options[harness.PlanOption], Vary: result.Options[explore.VaryOption]}
+		r := explore.Run{Seed: result.Seed, Vary: result.Options[explore.VaryOption]}
 		reached[r] = features{e.coverageMarks(&result), result.Blocks}
 	})
 	if err != nil {
@@ -176,21 +171,17 @@ func (e *exploration) round(ctx context.Context, farm *engine.Farm) error {
 // job returns the job that executes a run.
 func (e *exploration) job(r explore.Run) engine.Job {
 	job := e.s.job(r.Seed)
-	switch {
-	case r.Vary != "":
-		return withOptions(job, explore.VaryOption, r.Vary)
-	case slices.Contains(e.s.registry[job.Scenario].Options, explore.VaryOption):
+	if r.Vary == "" {
 		return job
 	}
-	return withOptions(job, harness.PlanOption, r.Plan)
+	return withOptions(job, explore.VaryOption, r.Vary)
 }
 
 // record saves a failed run in a directory named after its run number, since several runs may
 // share a seed.
 func (e *exploration) record(result engine.Result) {
 	dir := jobDir(filepath.Join(e.dir, fmt.Sprintf("explored-%d", e.sum.seeds+1)), result.Job)
-	file := filepath.Join(dir, harness.PlanArtifact)
-	e.findings.record(e.s.withFiles(map[string]string{harness.PlanOption: file}), dir, result)
+	e.findings.record(e.s, dir, result)
 }
 
 // coverageMarks returns the coverage marks that a run hit.
@@ -208,7 +199,7 @@ func (e *exploration) coverageMarks(result *engine.Result) (names []string) {
 }
 
 func (e *exploration) status() string {
-	status := fmt.Sprintf("%d runs, %d failed, %d marks hit, %d plans in the corpus", e.sum.seeds, e.sum.failed, e.newMarks, e.search.CorpusSize())
+	status := fmt.Sprintf("%d runs, %d failed, %d marks hit, %d runs in the corpus", e.sum.seeds, e.sum.failed, e.newMarks, e.search.CorpusSize())
 	if e.s.instrumented != nil {
 		status += fmt.Sprintf(", %d blocks covered", e.newBlocks)
 	}

@@ -16,16 +16,16 @@ import (
 // its findings.
 func TestExplore(t *testing.T) {
 	dir, corpus := t.TempDir(), filepath.Join(t.TempDir(), "corpus")
-	search := []string{"explore", "--scenario", "wanders", "--runs", "64", "--out", dir, "--corpus", corpus}
+	search := []string{"explore", "--scenario", "varies", "--runs", "64", "--out", dir, "--corpus", corpus}
 	out, err := simulate(t, search...)
 	require.ErrorIs(t, err, errFound, out)
 	require.Regexp(t, `^FAIL: (.*\n){1,4}sim: 64 seeds.*\n$`, out)
-	for _, place := range scenario.Places()[1:5] {
+	for _, place := range scenario.Places()[1:3] {
 		require.Contains(t, readDetails(t, dir), ": "+place.Name+"\n")
 	}
 	kept, err := os.ReadDir(corpus)
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, len(kept), 5)
+	require.GreaterOrEqual(t, len(kept), 3)
 
 	_, line, found := strings.Cut(out, "\nreplay: ")
 	require.True(t, found, out)
@@ -33,7 +33,7 @@ func TestExplore(t *testing.T) {
 	args := strings.Fields(strings.ReplaceAll(line, "'", ""))[1:]
 	out, err = simulate(t, append(args, "--out", t.TempDir())...)
 	require.ErrorIs(t, err, errFound, out)
-	require.Contains(t, out, "calm: four faults")
+	require.Contains(t, out, "calm: varied by")
 
 	// The next search reruns the corpus and keeps all of it.
 	_, err = simulate(t, append(search, "--runs", strconv.Itoa(len(kept)))...)
@@ -74,7 +74,7 @@ func TestExploreUsage(t *testing.T) {
 		{"--runs 1 --stop-after 1m", "give exactly one of --runs and --stop-after"},
 		{"--runs 0", "must be positive"},
 		{"--stop-after -1m", "must be positive"},
-		{"--runs 1 --scenario violates", "violates generates no faults that could be mutated"},
+		{"--runs 1 --scenario violates", "the runs of scenario violates cannot be mutated"},
 		{"--runs 1 --scenario mad", `no scenario "mad"`},
 	} {
 		_, err := simulate(t, append([]string{"explore", "--out", t.TempDir()}, strings.Fields(c.args)...)...)

@@ -79,10 +79,8 @@ func saveArtifacts(dir, replay string, r *engine.Result) error {
 		}
 		files[violationsName] = []byte(text.String())
 	}
-	for option, name := range inputFiles { // replay commands refer to these files, so they hold what the job was given
-		if text, given := r.Options[option]; given {
-			files[name] = []byte(strings.TrimSuffix(text, "\n") + "\n")
-		}
+	if text, given := r.Options[engine.PartsOption]; given { // replay commands refer to this file, so it holds what the job was given
+		files[engine.PartsArtifact] = []byte(strings.TrimSuffix(text, "\n") + "\n")
 	}
 	if replay != "" {
 		files[replayName] = []byte(replay + "\n")

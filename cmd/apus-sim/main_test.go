@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -15,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"apus/faults/budget"
 	"apus/sim/engine"
 	"apus/sim/scenario"
 	"apus/sim/scenario/harness"
@@ -39,30 +37,13 @@ var testScenarios = func() registry {
 	for name, run := range testRuns {
 		all[name] = &scenario.Entry{Doc: "a test", Run: run}
 	}
-	all["violates"].Options = []string{harness.PlanOption, harness.ScriptOption}
-	all["violates"].Settle = func(w *engine.World) (map[string]string, error) {
-		options := map[string]string{
-			harness.PlanOption:   "at 1s kill node1\nat 2s kill node2\nat 3s kill node3\nat 4s kill node4\n",
-			harness.ScriptOption: `{"seed":2,"timeout":1,"setup":[],"clients":[[{"n":0,"kind":"object-get"}],[{"n":0,"kind":"object-put"}]]}`,
-		}
-		maps.Copy(options, w.Options)
-		return options, nil
-	}
+	all["violates"].Options = []string{engine.PartsOption, "plan"}
 	all["parts"].Options = []string{engine.PartsOption}
 	for _, name := range []string{"cases", "random", "races"} {
 		all["real-"+name] = scenario.Registry()[name]
 	}
 	all["selects"].Options = []string{engine.PartsOption, "match"}
 	all["varies"].Options = []string{"vary"}
-	all["wanders"].Options = []string{harness.PlanOption}
-	all["wanders"].Settle = func(w *engine.World) (map[string]string, error) {
-		options := map[string]string{harness.PlanOption: fmt.Sprintf("at %ds kill node1\n", w.Seed%60)}
-		maps.Copy(options, w.Options)
-		return options, nil
-	}
-	all["wanders"].Ground = func(*engine.World) harness.Ground {
-		return harness.Ground{Topology: budget.Topology{{Name: "node1", Zone: 1}}, Length: time.Minute}
-	}
 	return all
 }()
 
@@ -74,20 +55,13 @@ var testRuns = map[string]engine.Scenario{
 		return &engine.Report{Requests: 3, Checks: 2, Faults: map[string]int{"sloth": 1}}, nil
 	},
 	"violates": func(_ context.Context, w *engine.World) (*engine.Report, error) {
-		plan := w.Options[harness.PlanOption]
-		report := &engine.Report{}
-		if w.Seed%2 == 0 && strings.Contains(plan, "node3") {
-			report.Violations = []engine.Violation{{Check: "no lie", Message: "it lied", Detail: "twice"}}
+		killed := map[int]bool{}
+		for node := 1; node <= 4; node++ {
+			killed[node] = w.Part(fmt.Sprint("kill node", node))
 		}
-		return report, nil
-	},
-	// Each number of faults hits a different coverage mark, and four faults cause a violation.
-	"wanders": func(_ context.Context, w *engine.World) (*engine.Report, error) {
-		faults := strings.Count(w.Options[harness.PlanOption], "\n")
-		w.Mark(scenario.Places()[faults].Name)
 		report := &engine.Report{}
-		if faults == 4 {
-			report.Violations = []engine.Violation{{Check: "calm", Message: "four faults"}}
+		if w.Seed%2 == 0 && killed[3] {
+			report.Violations = []engine.Violation{{Check: "no lie", Message: "it lied", Detail: "twice"}}
 		}
 		return report, nil
 	},
@@ -246,9 +220,9 @@ func TestShrinkFindsRelevantFault(t *testing.T) {
 	require.NotContains(t, out, "kill node2")
 	require.Contains(t, out, "shrink: ")
 	require.Contains(t, out, "nothing more can be left out")
-	small, err := os.ReadFile(filepath.Join(dir, "seed-2", "small", harness.PlanArtifact))
+	small, err := os.ReadFile(filepath.Join(dir, "seed-2", "small", engine.PartsArtifact))
 	require.NoError(t, err)
-	require.Regexp(t, `^at \S+ kill node3\n$`, string(small))
+	require.Equal(t, "kill node3\n", string(small))
 	_, err = simulate(t, "shrink", "1", "--scenario", "violates", "--out", dir)
 	require.ErrorContains(t, err, "does not fail")
 }
@@ -385,28 +359,4 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 			require.Contains(t, cmd.Example, "apus-sim", cmd.Name())
 		}
 	}
-}
-
-// A job that is given its own generated plan and workload resolves to the same options, byte
-// for byte, as one that is given none, so both are the same run.
-func TestOwnInputsGiveTheSameRun(t *testing.T) {
-	all := scenarios()
-	checked := 0
-	for seed := range uint64(600) {
-		job := engine.Job{Scenario: scenario.Mix, Seed: seed * scenario.Stride}
-		generated, err := all.resolveJob(job)
-		require.NoError(t, err)
-		if generated.Options[harness.PlanOption] == "" && generated.Options[harness.ScriptOption] == "" {
-			continue
-		}
-		job.Options = map[string]string{
-			harness.PlanOption:   "\ufeff# kept\r\n" + strings.ReplaceAll(generated.Options[harness.PlanOption], "\n", "\r\n"),
-			harness.ScriptOption: generated.Options[harness.ScriptOption],
-		}
-		again, err := all.resolveJob(job)
-		require.NoError(t, err)
-		require.Equal(t, generated, again)
-		checked++
-	}
-	require.Greater(t, checked, 100)
 }

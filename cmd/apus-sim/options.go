@@ -14,8 +14,7 @@ import (
 	"apus/faults/nemesis"
 	"apus/faults/plan"
 	"apus/impl/lib/textfile"
-	"apus/sim/scenario/harness"
-	"apus/sim/workload"
+	"apus/sim/scenario/general"
 )
 
 // options are the options of a scenario, by name. Values are arbitrary text.
@@ -118,14 +117,8 @@ func checkPlan(text string) error {
 	return p.Validate(catalog.Vocabulary{})
 }
 
-func checkScript(text string) error {
-	_, err := workload.Load(strings.NewReader(text))
-	return err
-}
-
 func (o *options) flags(f *pflag.FlagSet) {
 	f.VarP(o, "option", "o", "scenario option, name=value or name=@file; may be repeated")
-	f.Var(shorthand{o, harness.ProfileOption, false, checkProfile}, "profile", "fault profile for the random plan; shorthand for -o profile=; see apus-sim faults")
-	f.Var(shorthand{o, harness.PlanOption, true, checkPlan}, "plan", "fault plan to run instead of a random one; shorthand for -o plan=@file")
-	f.Var(shorthand{o, harness.ScriptOption, true, checkScript}, "script", "workload to run instead of a random one; shorthand for -o script=@file")
+	f.Var(shorthand{o, general.ProfileOption, false, checkProfile}, "profile", "fault profile for the random plan; shorthand for -o profile=; see apus-sim faults")
+	f.Var(shorthand{o, general.PlanOption, true, checkPlan}, "plan", "fault plan to run instead of a random one; shorthand for -o plan=@file")
 }

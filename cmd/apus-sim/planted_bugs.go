@@ -76,7 +76,7 @@ Run this command in the root of the source tree.`,
 	cmd.Flags().DurationVar(&stopAfter, "stop-after", 0, "start no new seeds for a bug after this wall-clock time, for example 2m")
 	cmd.Flags().IntVarP(&jobs, "jobs", "j", runtime.NumCPU(), "number of parallel workers")
 	cmd.Flags().DurationVar(&limit, "limit", 2*time.Minute, "report a seed as hung after this time, not counting time spent waiting for a CPU")
-	cmd.Flags().StringVar(&out, "out", "out/ladder", "output directory")
+	cmd.Flags().StringVar(&out, "out", "out/planted-bugs", "output directory")
 	return cmd
 }
 
@@ -216,7 +216,7 @@ func (l *bugSuite) run(ctx context.Context) error {
 	if found += together; err != nil {
 		return err
 	}
-	l.display.suspend(func() { fmt.Fprintf(l.out, "ladder: %d of %d found\n", found, len(mutants)) })
+	l.display.suspend(func() { fmt.Fprintf(l.out, "planted-bugs: %d of %d found\n", found, len(mutants)) })
 	if found < len(mutants) {
 		return errFound
 	}

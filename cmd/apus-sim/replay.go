@@ -18,7 +18,7 @@ func replayCommand(s *settings) *cobra.Command {
 		Use:   "replay SEED",
 		Short: "Replay a seed and save its events, history and logs",
 		Example: `  apus-sim replay 17
-  apus-sim replay 17 --scenario random --plan plan.txt --script script.json`,
+  apus-sim replay 17 --scenario random --plan plan.txt`,
 		Args: oneSeed,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			run, err := s.openSeed(cmd, args)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -14,7 +13,6 @@ import (
 
 	"apus/sim/engine"
 	"apus/sim/scenario"
-	"apus/sim/scenario/harness"
 )
 
 // defaultSeeds is the number of seeds to run when neither --seeds nor --stop-after is given.
@@ -102,7 +100,7 @@ func (r *seedRun) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(checkSeedRange(r.first, r.seeds), r.checkDuration()); err != nil {
+	if err := checkSeedRange(r.first, r.seeds); err != nil {
 		return err
 	}
 	unlock, err := r.s.lockDir(r.s.out)
@@ -124,25 +122,6 @@ func (r *seedRun) run(cmd *cobra.Command) error {
 		r.sum.note("stopped after %v; resume with %s", r.sum.wallTime().Round(time.Second), r.resumeFlags())
 	}
 	return r.conclude(cmd, r.outcome(cmd.Context().Err() != nil))
-}
-
-// checkedSeeds is the number of seeds whose inputs checkDuration generates.
-const checkedSeeds = 32
-
-// checkDuration returns an error if --for is too short for one of the first seeds. The minimum
-// depends on the seed, and the error should come before any result replaces those in --out.
-func (r *seedRun) checkDuration() error {
-	if r.s.virtual == 0 || r.s.virtual >= harness.FaultDuration {
-		return nil
-	}
-	checked := 0
-	for job := range r.jobs() {
-		if _, err := r.s.registry.workerJob(job); err != nil || checked == checkedSeeds {
-			return err
-		}
-		checked++
-	}
-	return nil
 }
 
 // outcome returns the error with which the command ends.

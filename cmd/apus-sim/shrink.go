@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,12 +15,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"apus/faults/plan"
 	"apus/sim/engine"
-	"apus/sim/model"
 	"apus/sim/scenario/harness"
 	"apus/sim/shrink"
-	"apus/sim/workload"
 )
 
 func shrinkCommand(s *settings) *cobra.Command {
@@ -30,10 +26,9 @@ func shrinkCommand(s *settings) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "shrink SEED",
 		Short: "Minimize the faults and requests of a failing seed",
-		Long: `Rerun a failing seed with fewer and shorter faults, fewer clients and requests, and
-smaller objects, as long as it still violates the same property. The smallest case
-so far is saved in the seed's subdirectory "small". If the search is interrupted or
-reaches --runs, the same command resumes it.`,
+		Long: `Rerun a failing seed with fewer faults and requests, as long as it still violates
+the same property. The smallest case so far is saved in the seed's subdirectory
+"small". If the search is interrupted or reaches --runs, the same command resumes it.`,
 		Example: "  apus-sim shrink 17\n  apus-sim shrink 17 --runs 1000 --scenario linearizability\n  apus-sim shrink 17 --anew",
 		Args:    oneSeed,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -165,10 +160,7 @@ func (sh *shrinker) resume(ctx context.Context) (c shrink.Case, found bool, err 
 	if err != nil || !sameRun(kept.Job, sh.job) {
 		return c, false, nil //nolint:nilerr // no saved case, or one of a different run
 	}
-	if c, err = caseOf(kept.Job); err != nil {
-		return c, false, nil //nolint:nilerr // saved in an older format
-	}
-	sh.want = failedChecks(kept)
+	c, sh.want = caseOf(kept.Job), failedChecks(kept)
 	fails, err := sh.fails(ctx, c)
 	if err != nil || !fails {
 		return c, false, err
@@ -176,13 +168,11 @@ func (sh *shrinker) resume(ctx context.Context) (c shrink.Case, found bool, err 
 	return c, true, sh.save(c)
 }
 
-// sameRun reports whether two jobs are equal except for the inputs that vary between cases.
+// sameRun reports whether two jobs are equal except for their parts.
 func sameRun(a, b engine.Job) bool {
 	others := func(options map[string]string) map[string]string {
 		out := maps.Clone(options)
-		for name := range inputFiles {
-			delete(out, name)
-		}
+		delete(out, engine.PartsOption)
 		return out
 	}
 	return a.Scenario == b.Scenario && a.Seed == b.Seed && a.For == b.For && a.Order == b.Order &&
@@ -191,26 +181,8 @@ func sameRun(a, b engine.Job) bool {
 
 // originalCase returns the inputs of the original run as a case.
 func (sh *shrinker) originalCase(ctx context.Context, result *engine.Result) (shrink.Case, error) {
-	job, err := sh.s.registry.resolveJob(sh.job)
-	if err != nil {
-		return shrink.Case{}, err
-	}
-	if _, given := job.Options[harness.ScriptOption]; given {
-		c, err := caseOf(job)
-		if err != nil || result.Report == nil {
-			return c, err
-		}
-		err = loadArtifact(result, harness.HistoryArtifact, func(text io.Reader) error {
-			h, err := model.Load(text)
-			if err == nil {
-				c.Took = stepDurations(c.Script, h)
-			}
-			return err
-		})
-		return c, err
-	}
-	if _, given := job.Options[engine.PartsOption]; given {
-		return caseOf(job)
+	if _, given := sh.job.Options[engine.PartsOption]; given {
+		return caseOf(sh.job), nil
 	}
 	if result.Report == nil { // it crashed before reporting its parts; get them from a run that executes none
 		idle, err := sh.farm.One(ctx, withOptions(sh.job, engine.PartsOption, ""))
@@ -220,32 +192,24 @@ func (sh *shrinker) originalCase(ctx context.Context, result *engine.Result) (sh
 		result = &idle
 	}
 	if result.Report != nil && result.Report.Artifacts[engine.PartsArtifact] != nil {
-		return caseOf(withOptions(sh.job, engine.PartsOption, string(result.Report.Artifacts[engine.PartsArtifact])))
+		return caseOf(withOptions(sh.job, engine.PartsOption, string(result.Report.Artifacts[engine.PartsArtifact]))), nil
 	}
 	return shrink.Case{}, fmt.Errorf("seed %d of scenario %s cannot be shrunk: it has no optional parts", sh.job.Seed, sh.job.Scenario)
 }
 
 // caseOf extracts the case from a job's options.
-func caseOf(job engine.Job) (c shrink.Case, err error) {
-	c.Seed = job.Seed
-	if script, given := job.Options[harness.ScriptOption]; given {
-		if c.Plan, err = plan.Parse(job.Options[harness.PlanOption]); err != nil {
-			return c, err
-		}
-		c.Script, err = workload.Load(strings.NewReader(script))
-		return c, err
-	}
-	c.Parts = partNames(job.Options[engine.PartsOption])
-	return c, nil
+func caseOf(job engine.Job) shrink.Case {
+	return shrink.Case{Seed: job.Seed, Parts: partNames(job.Options[engine.PartsOption])}
+}
+
+// jobOf returns the job that runs a case.
+func (sh *shrinker) jobOf(c shrink.Case) engine.Job {
+	return withOptions(sh.job, engine.PartsOption, strings.Join(c.Parts, "\n")+"\n")
 }
 
 // fails runs a case and reports whether it violates a check that the original seed violated.
 func (sh *shrinker) fails(ctx context.Context, c shrink.Case) (bool, error) {
-	job, err := sh.jobOf(c)
-	if err != nil {
-		return false, err
-	}
-	result, err := sh.farm.One(ctx, job)
+	result, err := sh.farm.One(ctx, sh.jobOf(c))
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	sh.mu.cpu += result.CPU
@@ -260,23 +224,6 @@ func (sh *shrinker) failsSameCheck(result *engine.Result) bool {
 	return slices.ContainsFunc(failedChecks(result), func(c string) bool { return slices.Contains(sh.want, c) })
 }
 
-// inputFiles maps the options that make up a case to their file names.
-var inputFiles = map[string]string{
-	harness.PlanOption: harness.PlanArtifact, harness.ScriptOption: harness.ScriptArtifact, engine.PartsOption: engine.PartsArtifact,
-}
-
-// jobOf returns the job that runs a case.
-func (sh *shrinker) jobOf(c shrink.Case) (engine.Job, error) {
-	if c.Script == nil {
-		return withOptions(sh.job, engine.PartsOption, strings.Join(c.Parts, "\n")+"\n"), nil
-	}
-	var script bytes.Buffer
-	if err := c.Script.Save(&script); err != nil {
-		return engine.Job{}, err
-	}
-	return withOptions(sh.job, harness.PlanOption, c.Plan.String(), harness.ScriptOption, script.String()), nil
-}
-
 // save replaces the saved case with a smaller failing one, so that it can be replayed and the
 // search can resume from it after an interruption.
 func (sh *shrinker) save(c shrink.Case) error {
@@ -284,21 +231,14 @@ func (sh *shrinker) save(c shrink.Case) error {
 	sh.smallest = sh.mu.failed[c.Key()]
 	clear(sh.mu.failed)
 	sh.mu.Unlock()
-	job, err := sh.jobOf(c)
-	if err != nil {
-		return err
-	}
+	job := sh.jobOf(c)
 	job.EventLog = sh.smallest.EventLog
 	sh.smallest.Job = job
 	if err := os.MkdirAll(sh.dir, 0o755); err != nil {
 		return err
 	}
-	for option, name := range inputFiles {
-		if text, given := job.Options[option]; given {
-			if err := os.WriteFile(filepath.Join(sh.dir, name), []byte(text), 0o644); err != nil {
-				return err
-			}
-		}
+	if err := os.WriteFile(sh.partsFile(), []byte(job.Options[engine.PartsOption]), 0o644); err != nil {
+		return err
 	}
 	return saveResult(filepath.Join(sh.dir, resultName), sh.smallest)
 }
@@ -308,10 +248,7 @@ func (sh *shrinker) save(c shrink.Case) error {
 func (sh *shrinker) finish(ctx context.Context, c shrink.Case) error {
 	result := sh.smallest
 	if ctx.Err() == nil {
-		job, err := sh.jobOf(c)
-		if err != nil {
-			return err
-		}
+		job := sh.jobOf(c)
 		job.EventLog = filepath.Join(sh.dir, eventsName)
 		rerun, err := sh.farm.One(ctx, job)
 		switch {
@@ -328,15 +265,12 @@ func (sh *shrinker) finish(ctx context.Context, c shrink.Case) error {
 	return saveArtifacts(sh.dir, sh.withInputs().replayLine(result.Job), result)
 }
 
-// withInputs returns settings that refer to the files of the smallest case.
+// partsFile returns the file that lists the parts of the smallest case.
+func (sh *shrinker) partsFile() string { return filepath.Join(sh.dir, engine.PartsArtifact) }
+
+// withInputs returns settings that refer to that file.
 func (sh *shrinker) withInputs() *settings {
-	files := map[string]string{}
-	for option, name := range inputFiles {
-		if _, given := sh.smallest.Options[option]; given {
-			files[option] = filepath.Join(sh.dir, name)
-		}
-	}
-	return sh.s.withFiles(files)
+	return sh.s.withFiles(map[string]string{engine.PartsOption: sh.partsFile()})
 }
 
 // maxCaseLines limits how much of a case is printed, since a large case is not worth reading.
@@ -345,21 +279,10 @@ const maxCaseLines = 60
 // printCase prints the smallest case and the command that replays it.
 func (sh *shrinker) printCase(out io.Writer, c shrink.Case) {
 	printFinding(out, sh.withInputs(), sh.smallest, sh.dir)
-	lines := slices.Collect(strings.Lines(c.Plan.String()))
-	if c.Script != nil {
-		for i, steps := range c.Script.Clients {
-			for _, step := range steps {
-				lines = append(lines, fmt.Sprintf("client %d: %s %q %q\n", i, step.Kind, step.Container, step.Object))
-			}
-		}
+	for _, part := range c.Parts[:min(maxCaseLines, len(c.Parts))] {
+		fmt.Fprintln(out, part)
 	}
-	for _, part := range c.Parts {
-		lines = append(lines, part+"\n")
-	}
-	for _, line := range lines[:min(maxCaseLines, len(lines))] {
-		fmt.Fprint(out, line)
-	}
-	if more := len(lines) - maxCaseLines; more > 0 {
+	if more := len(c.Parts) - maxCaseLines; more > 0 {
 		fmt.Fprintf(out, "and %d more, see %s\n", more, sh.dir)
 	}
 	fmt.Fprintln(out, filepath.Join(sh.dir, harness.TimelineArtifact))

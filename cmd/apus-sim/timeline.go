@@ -23,10 +23,8 @@ func timelineInput(r *engine.Result, replay string) (in trace.Input, err error) 
 		return in, err
 	}
 	return in, errors.Join(
-		loadArtifact(r, harness.HistoryArtifact, func(text io.Reader) (err error) { in.History, err = model.Load(text); return err }),
 		loadArtifact(r, harness.NodeArtifact, func(text io.Reader) (err error) { in.NodeHistory, err = model.LoadNode(text); return err }),
 		loadArtifact(r, trace.RequestsArtifact, func(text io.Reader) error { return json.NewDecoder(text).Decode(&in.Requests) }),
-		loadArtifact(r, harness.PicturesArtifact, func(text io.Reader) error { return json.NewDecoder(text).Decode(&in.Pictures) }),
 	)
 }
 

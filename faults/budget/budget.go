@@ -5,20 +5,15 @@
 //
 // The cluster keeps three replicas of everything in three or more zones, each replica of a
 // partition in a different zone. A write is acknowledged when two replicas, or handoffs in
-// their place, are durable; a read needs one. If no replicator runs (Rules.Heal is 0), a
-// replica never gets the writes that it missed while it was down. A cluster that repairs
-// itself has three healthy replicas of everything again within Rules.Heal, if nothing disturbs
-// it.
+// their place, are durable; a read needs one. Nothing promises that the cluster is repaired
+// before a plan ends.
 //
 //  1. At any instant at most one zone is impaired. A zone is impaired while a fault that
 //     may make requests fail or stall acts on one of its machines or devices, or on the
 //     path between one of them and a proxy.
 //  2. The impairments of two different zones are at least Rules.Settle apart, so that
 //     error-limited nodes are tried again and stragglers finish.
-//  3. Durable content is damaged in one zone at a time. Without repair, that zone counts as
-//     impaired until the end. With repair, it counts as impaired for Rules.Heal, during
-//     which no other fault may impair a storage node and delay the repair. Then the next
-//     zone may be damaged.
+//  3. A zone whose durable content is damaged counts as impaired until the end of the plan.
 //  4. At most one of several proxies is impaired at a time. A single proxy is never
 //     impaired, unless Rules.LoneProxy is set.
 //  5. The clock errors of a proxy add up to at most Rules.MaxSkew. A wrong clock is not an
@@ -26,10 +21,7 @@
 //  6. Killing, stopping or pausing a process excludes every other simultaneous fault on its
 //     machine. Two faults of one kind do not overlap on one target, nor do two that detach
 //     a device: the effect of the second would not be observable.
-//  7. Rings change only in a cluster that repairs itself, with no storage node impaired for
-//     Rules.Heal before and after. No device gets more than its initial weight, and all
-//     devices with less are in one zone, so that the replicas of a partition stay in
-//     different zones.
+//  7. Rings do not change, because that needs a repair before the next fault.
 //
 // Under rules 1 to 3, every acknowledged write is always on at least one healthy, reachable
 // disk: its two copies are in two zones (or one is on a handoff, which was written because its
@@ -44,6 +36,7 @@
 package budget
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -82,14 +75,20 @@ func (t Topology) Node(name string) (Node, bool) {
 	return Node{}, false
 }
 
+// String lists the names of the machines.
+func (t Topology) String() string {
+	var names []string
+	for _, n := range t {
+		names = append(names, n.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
 // Rules are the parameters of the rules in the package documentation.
 type Rules struct {
 	Settle    time.Duration
 	MaxSkew   time.Duration
 	LoneProxy bool
-	// Heal is how long an undisturbed cluster needs until all replicas are healthy and on
-	// their primaries; 0 if it does not repair itself.
-	Heal time.Duration
 }
 
 // DefaultRules returns rules that suit error limiting that expires in less than ten seconds.
@@ -101,36 +100,26 @@ type Impairment struct {
 	Zone     int // 0: a proxy or a client
 	From, To time.Duration
 	Why      string
-	damage   catalog.Damage
 }
-
-// needsRepair reports whether the impairment is a period in which the cluster repairs.
-func (i Impairment) needsRepair() bool { return i.damage >= catalog.Content }
 
 // Impairments returns the impairments of a plan, by start time. A fault without a duration,
 // and damage to durable content, lasts until the end of the plan.
-func (t Topology) Impairments(p plan.Plan) []Impairment { return t.Healing(p, 0) }
-
-// Healing is like Impairments for a cluster that repairs damage to durable content within the
-// time heal. Such an impairment ends when that time is over.
-func (t Topology) Healing(p plan.Plan, heal time.Duration) []Impairment {
+func (t Topology) Impairments(p plan.Plan) []Impairment {
 	var all []Impairment
 	for _, e := range p {
-		for _, i := range t.impairs(e, heal) {
-			if !i.needsRepair() || heal == 0 {
-				i.To = min(i.To, max(p.End(), i.From))
-			}
+		for _, i := range t.impairs(e) {
+			i.To = min(i.To, max(p.End(), i.From))
 			all = append(all, i)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Impairment) int { return int(max(-1, min(1, a.From-b.From))) })
+	slices.SortStableFunc(all, func(a, b Impairment) int { return cmp.Compare(a.From, b.From) })
 	return all
 }
 
 const forever = time.Duration(1<<63 - 1)
 
 // impairs returns the impairments that an event causes.
-func (t Topology) impairs(e plan.Event, heal time.Duration) []Impairment {
+func (t Topology) impairs(e plan.Event) []Impairment {
 	k, ok := catalog.Lookup(e.Kind)
 	if !ok || !k.Severity.Impairs && k.Severity.Damages < catalog.Content {
 		return nil
@@ -140,8 +129,6 @@ func (t Topology) impairs(e plan.Event, heal time.Duration) []Impairment {
 		to = end
 	} else if e.Kind == "restart" {
 		to = e.At
-	} else if k.Severity.Damages >= catalog.Content && heal > 0 {
-		to = e.At + e.For + heal
 	}
 	name, _ := catalog.Split(e.Target)
 	target, _ := t.Node(name)
@@ -150,7 +137,7 @@ func (t Topology) impairs(e plan.Event, heal time.Duration) []Impairment {
 		peer, _ := t.Node(e.Peer)
 		victim = impairedEnd(target, peer)
 	}
-	return []Impairment{{Node: victim.Name, Zone: victim.Zone, From: e.At, To: to, Why: e.String(), damage: k.Severity.Damages}}
+	return []Impairment{{Node: victim.Name, Zone: victim.Zone, From: e.At, To: to, Why: e.String()}}
 }
 
 // impairedEnd returns the machine that a fault on the path between a and b impairs: a client
@@ -170,17 +157,6 @@ func impairedEnd(a, b Node) Node {
 		return b
 	}
 	return a
-}
-
-// Destroyed returns each "node/device" whose durable content the plan damages.
-func Destroyed(p plan.Plan) []string {
-	var out []string
-	for _, e := range p {
-		if k, _ := catalog.Lookup(e.Kind); k.Severity.Damages == catalog.Content && !slices.Contains(out, e.Target) {
-			out = append(out, e.Target)
-		}
-	}
-	return out
 }
 
 // Skew returns an upper bound on the clock error of any proxy under the plan.
@@ -220,7 +196,7 @@ func (l *Ledger) Admit(e plan.Event) error {
 	if err := (catalog.Vocabulary{}).Check(e); err != nil {
 		return err
 	}
-	if err := l.checkTargets(e); err != nil {
+	if err := l.topology.CheckTargets(e); err != nil {
 		return err
 	}
 	if err := l.checkOverlap(e); err != nil {
@@ -229,10 +205,10 @@ func (l *Ledger) Admit(e plan.Event) error {
 	if skew := l.topology.Skew(append(slices.Clone(l.plan), e)); skew > l.rules.MaxSkew {
 		return fmt.Errorf("rule 5: the clock of %s would be off by up to %v, more than the limit of %v", e.Target, skew, l.rules.MaxSkew)
 	}
-	if err := l.checkRingChange(e); err != nil {
-		return err
+	if e.Kind == "ring-change" {
+		return errors.New("rule 7: a ring change needs a repair, to move the reassigned partitions")
 	}
-	added := l.topology.impairs(e, l.rules.Heal)
+	added := l.topology.impairs(e)
 	for _, i := range added {
 		if err := l.checkImpairment(i); err != nil {
 			return err
@@ -243,10 +219,10 @@ func (l *Ledger) Admit(e plan.Event) error {
 	return nil
 }
 
-// checkTargets checks that the event's target and peer exist in the cluster.
-func (l *Ledger) checkTargets(e plan.Event) error {
+// CheckTargets checks that the event's target and peer exist in the cluster.
+func (t Topology) CheckTargets(e plan.Event) error {
 	name, part := catalog.Split(e.Target)
-	n, ok := l.topology.Node(name)
+	n, ok := t.Node(name)
 	if ok && part != "" {
 		ok = slices.Contains(n.Devices, part) || slices.Contains(n.Processes, part)
 	}
@@ -256,7 +232,7 @@ func (l *Ledger) checkTargets(e plan.Event) error {
 	if n.Service != strings.HasPrefix(e.Kind, "service-") {
 		return fmt.Errorf("%s does not apply to %q", e.Kind, e.Target)
 	}
-	if _, ok := l.topology.Node(e.Peer); e.Way != plan.NoPeer && !ok {
+	if _, ok := t.Node(e.Peer); e.Way != plan.NoPeer && !ok {
 		return fmt.Errorf("the cluster has no %q", e.Peer)
 	}
 	return nil
@@ -279,52 +255,9 @@ func (l *Ledger) checkImpairment(i Impairment) error {
 			if i.Node != j.Node && gap(i, j) < 0 {
 				return fmt.Errorf("rule 4: two proxies would be impaired at once, by this event and by %q", j.Why)
 			}
-		case l.disturbs(i, j) || l.disturbs(j, i):
-			return fmt.Errorf("rules 3 and 7: no other storage node may be impaired while the cluster repairs, which takes %v; this event conflicts with %q",
-				l.rules.Heal, j.Why)
 		case i.Zone != j.Zone && gap(i, j) < l.rules.Settle:
 			return fmt.Errorf("rules 1 to 3: the impairment of zone %d is less than %v from zone %d being impaired by %q",
 				i.Zone, l.rules.Settle, j.Zone, j.Why)
-		}
-	}
-	return nil
-}
-
-// disturbs reports whether j overlaps the repair after i or, if i is a ring change, is too
-// recent for its own repair to be complete.
-func (l *Ledger) disturbs(i, j Impairment) bool {
-	switch {
-	case l.rules.Heal == 0 || !i.needsRepair():
-		return false
-	case i.damage == catalog.Places:
-		i.From -= l.rules.Heal
-	case j.damage == catalog.Content && i.Zone == j.Zone:
-		return false // one more failure in the same zone
-	}
-	return gap(i, j) < 0
-}
-
-// checkRingChange checks rule 7 for an additional ring change.
-func (l *Ledger) checkRingChange(e plan.Event) error {
-	if e.Kind != "ring-change" {
-		return nil
-	}
-	const usual = 100
-	weight := catalog.ArgsOf(e).Int("weight")
-	switch {
-	case l.rules.Heal == 0:
-		return errors.New("rule 7: ring changes need a cluster that repairs itself, to move the reassigned partitions")
-	case weight > usual:
-		return fmt.Errorf("rule 7: a device of weight %d would put two replicas of a partition in its zone", weight)
-	case weight == usual:
-		return nil
-	}
-	name, _ := catalog.Split(e.Target)
-	n, _ := l.topology.Node(name)
-	for _, f := range l.plan {
-		other, _ := catalog.Split(f.Target)
-		if m, _ := l.topology.Node(other); f.Kind == e.Kind && m.Zone != n.Zone && catalog.ArgsOf(f).Int("weight") < usual {
-			return fmt.Errorf("rule 7: %q has already reduced a device weight in another zone", f)
 		}
 	}
 	return nil

@@ -49,6 +49,7 @@ func TestCheck(t *testing.T) {
 		{"killed and slow", "at 1s for 5s kill node1\nat 3s for 5s disk-slow node1/d1", "rule 6"},
 		{"partition from a paused node", "at 1s for 5s pause node1\nat 3s for 5s partition proxy1 -> node1", "rule 6"},
 		{"twice", "at 1s for 5s disk-slow node1/d1\nat 3s for 5s disk-slow node1/d1", "rule 6"},
+		{"new rings", "at 60s for 2s ring-change node1/d1", "rule 7"},
 		{"unknown node", "at 1s kill node9", `no "node9"`},
 		{"unknown device", "at 1s disk-full node1/d9", `no "node1/d9"`},
 		{"unknown peer", "at 1s partition node1 -> node9", `no "node9"`},
@@ -99,49 +100,7 @@ func TestFacts(t *testing.T) {
 	if d := cmp.Diff([]string{"node2 1s 6s", "node1 2s 9s", "node1 3s 9s", "proxy2 9s 9s"}, got); d != "" {
 		t.Error(d)
 	}
-	if d := cmp.Diff([]string{"node1/d1"}, Destroyed(p)); d != "" {
-		t.Error(d)
-	}
 	if s := topology().Skew(p); s != 3*time.Second {
 		t.Errorf("skew is %v", s)
-	}
-}
-
-func TestHealing(t *testing.T) {
-	rules := DefaultRules()
-	rules.Heal = time.Minute
-	for _, tc := range []struct{ name, text, wantErr string }{
-		{"one zone after another", "at 1s disk-wipe node1/d1\nat 72s disk-wipe node2/d1\nat 143s disk-rot node3/d1", ""},
-		{"too soon", "at 1s disk-wipe node1/d1\nat 50s disk-rot node2/d1", "rules 3 and 7"},
-		{"disturbed", "at 1s disk-wipe node1/d1\nat 30s for 1s kill node2", "rules 3 and 7"},
-		{"disturbed in the same zone", "at 1s disk-rot node1/d1\nat 30s for 1s kill node1", "rules 3 and 7"},
-		{"twice in a zone", "at 1s disk-wipe node1/d1\nat 30s disk-wipe node1/d2", ""},
-		{"damage soon after an outage", "at 1s for 10s kill node1\nat 22s disk-wipe node2/d1", ""},
-		{"down for long", "at 1s for 100h kill node1\nat 100h12s for 2s kill node2", ""},
-		{"a proxy meanwhile", "at 1s disk-wipe node1/d1\nat 30s for 1s kill proxy1", ""},
-		{"rings", "at 60s for 2s ring-change node1/d1 weight=0\nat 183s for 2s ring-change node1/d1 weight=100", ""},
-		{"rings after an outage", "at 1s for 10s kill node1\nat 30s for 2s ring-change node3/d1", "rules 3 and 7"},
-		{"rings before an outage", "at 1s for 10s ring-change node1/d1\nat 70s for 2s kill node2", "rules 3 and 7"},
-		{"rings too often", "at 1s for 2s ring-change node1/d1\nat 100s for 2s ring-change node1/d2", "rules 3 and 7"},
-		{"rings of two zones", "at 1s for 2s ring-change node1/d1\nat 500s for 2s ring-change node2/d1 weight=50", "rule 7"},
-		{"a heavy device", "at 1s for 2s ring-change node1/d1 weight=200", "rule 7"},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			p, err := plan.Parse(tc.text)
-			if err != nil {
-				t.Fatal(err)
-			}
-			got := strings.Join(Check(p, topology(), rules), "\n")
-			if (tc.wantErr == "") != (got == "") || !strings.Contains(got, tc.wantErr) {
-				t.Errorf("got error %q, want %q", got, tc.wantErr)
-			}
-		})
-	}
-	p, err := plan.Parse("at 60s for 2s ring-change node1/d1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := Check(p, topology(), DefaultRules()); len(got) != 1 || !strings.Contains(got[0], "rule 7") {
-		t.Errorf("a ring change was allowed without repair: %v", got)
 	}
 }

@@ -18,8 +18,8 @@
 //  2. Implement it in sim/cluster/faults.go. Network and disk faults are rules (sim/net, sim/disk)
 //     that count their own hits. Other faults call counter.Hit once they have taken effect.
 //  3. Give it a weight in the profiles in faults/nemesis/nemesis.go. If an argument should vary,
-//     add a range to value there. Add permanent damage, which needs the repair daemons, to kinds in
-//     sim/scenario/harness/permanent_damage.go.
+//     add a range to value there. Add permanent damage, which needs the repair daemons, to diskLoss in
+//     sim/scenario/general/operator.go.
 //  4. If a container engine can inject it, add it to faults in ci/containers/driver_test.go.
 //  5. If it can be injected at the HTTP level, for testing clients, add it to
 //     faults/doors/effects.go.

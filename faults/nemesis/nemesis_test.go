@@ -2,7 +2,6 @@ package nemesis
 
 import (
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -90,81 +89,4 @@ func TestGen(t *testing.T) {
 			rt.Fatal(over)
 		}
 	})
-}
-
-// Variations stay within the budget and the length, even if the plan was made for a larger
-// cluster, and differ from it in a few faults.
-func TestVary(t *testing.T) {
-	const length = time.Minute
-	rules := budget.DefaultRules()
-	everything, err := ByName("everything")
-	if err != nil {
-		t.Fatal(err)
-	}
-	smaller := topology()[1:]
-	smaller[len(smaller)-1].Devices = []string{"d1"}
-	var same, kept, total int
-	for seed := range uint64(200) {
-		rng := func() *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }
-		from := everything.Draw(rng(), topology(), rules, length)
-		before := from.String()
-		got := Vary(rng(), from, smaller, rules, length)
-		if from.String() != before {
-			t.Fatal("the plan itself has changed")
-		}
-		if d := cmp.Diff(got, Vary(rng(), from, smaller, rules, length)); d != "" {
-			t.Fatalf("two variations of one seed differ: %s", d)
-		}
-		if over := budget.Check(got, smaller, rules); over != nil {
-			t.Fatalf("over budget: %v", over)
-		}
-		if got.End() > length {
-			t.Fatalf("ends at %v:\n%s", got.End(), got)
-		}
-		got = Vary(rng(), from, topology(), rules, length)
-		if got.String() == before {
-			same++
-		}
-		total += len(from)
-		for _, e := range from {
-			if slices.ContainsFunc(got, e.Equal) {
-				kept++
-			}
-		}
-	}
-	if same > 20 {
-		t.Errorf("%d of 200 variations change nothing", same)
-	}
-	if kept < total/2 {
-		t.Errorf("%d of %d events are kept", kept, total)
-	}
-	if len(Vary(rand.New(rand.NewPCG(1, 1)), nil, topology(), rules, length)) == 0 {
-		t.Error("varying an empty plan adds no events")
-	}
-}
-
-// A rolling restart reaches every machine with daemons, and is within the budget.
-func TestRolling(t *testing.T) {
-	rules := budget.DefaultRules()
-	for seed := range uint64(20) {
-		got := Rolling(rand.New(rand.NewPCG(seed, 1)), topology(), rules, time.Minute)
-		if over := budget.Check(got, topology(), rules); over != nil {
-			t.Fatalf("over budget: %v", over)
-		}
-		restarted := map[string]bool{}
-		for _, e := range got {
-			restarted[e.Target] = e.Kind == "restart"
-		}
-		for _, n := range topology() {
-			if restarted[n.Name] == (n.Client || n.Service) {
-				t.Errorf("%s: restarted %t", n.Name, restarted[n.Name])
-			}
-		}
-	}
-	lone := topology()[1:]
-	for _, e := range Rolling(rand.New(rand.NewPCG(1, 1)), lone, rules, 0) {
-		if e.Target == "proxy2" {
-			t.Error("the only proxy is restarted")
-		}
-	}
 }

@@ -10,8 +10,7 @@
 // report which marks its runs have reached and which they have not.
 //
 // make nightly requires that some seed hits each mark. If none does, extend the workload or the
-// faults. unreached in sim/scenario/coverage_marks.go lists the marks that are exempt. Marks for
-// situations that only clients can observe belong in sim/workload/reached.go.
+// faults. unreached in sim/scenario/coverage_marks.go lists the marks that are exempt.
 package rare
 
 import (

@@ -1,8 +1,9 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
-	"sort"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,66 +30,12 @@ func (v Violation) String() string {
 	return fmt.Sprintf("%s at %v: %s", s, v.At, v.Text)
 }
 
-// violation builds a Violation from an operation and the operations that contradict it.
-func violation(property, kind string, o *model.Op, others []*model.Op, format string, args ...any) Violation {
-	v := Violation{
-		Property: property, Kind: kind, Path: o.Path().String(), At: o.End,
-		Ops: []int{o.ID}, Text: fmt.Sprintf(format, args...) + "; " + o.String(),
-	}
-	for _, p := range others {
-		v.Ops = append(v.Ops, p.ID)
-		v.Text += "; " + p.String()
-	}
-	return v
-}
-
 // Verdict is the result of one checker.
 type Verdict struct {
 	Property   string      `json:"property"`
 	Checked    int         `json:"checked"`   // items checked: responses, names, rows
 	Undecided  int         `json:"undecided"` // how many of those hit the time limit
 	Violations []Violation `json:"violations,omitempty"`
-}
-
-// Report holds the verdicts of one run.
-type Report []Verdict
-
-// Checked returns the total number of items checked.
-func (r Report) Checked() (n int) {
-	for _, v := range r {
-		n += v.Checked
-	}
-	return n
-}
-
-// Undecided returns the total number of items whose check hit a limit.
-func (r Report) Undecided() (n int) {
-	for _, v := range r {
-		n += v.Undecided
-	}
-	return n
-}
-
-// Violations returns all violations, sorted by time.
-func (r Report) Violations() []Violation {
-	var all []Violation
-	for _, v := range r {
-		all = append(all, v.Violations...)
-	}
-	sort.SliceStable(all, func(i, j int) bool { return all[i].At < all[j].At })
-	return all
-}
-
-func (r Report) String() string {
-	var b strings.Builder
-	for _, v := range r {
-		fmt.Fprintf(&b, "%-18s %6d checked", v.Property, v.Checked)
-		if v.Undecided > 0 {
-			fmt.Fprintf(&b, ", %d undecided", v.Undecided)
-		}
-		fmt.Fprintf(&b, ", %d violations\n", len(v.Violations))
-	}
-	return b.String()
 }
 
 // Seen is the content of all storage devices after all faults have healed and all daemons have
@@ -101,9 +48,6 @@ type Seen struct {
 	// Rows are the object rows of every replica of every container database, including pending
 	// rows that were not yet merged.
 	Rows []Row
-	// Quarantined are the rows of databases that servers quarantined because of a disk fault,
-	// in runs where nothing repairs them.
-	Quarantined []Row
 	// Databases is optional. Checks that need it are skipped if it is empty.
 	Databases []Database
 }
@@ -205,3 +149,46 @@ type ContainerRow struct {
 
 // alive reports whether the container exists according to this replica.
 func (d *Database) alive() bool { return d.Usage.Objects > 0 || d.Put.After(d.Delete) }
+
+// describe formats records for a violation message.
+func describe(records []*Record) string {
+	if len(records) == 0 {
+		return "no device holds the object"
+	}
+	rs := slices.Clone(records)
+	slices.SortStableFunc(rs, func(a, b *Record) int { return cmp.Compare(a.Device.String(), b.Device.String()) })
+	var out []string
+	for _, r := range rs {
+		what := "value " + model.ValueOfType(r.Metadata["Content-Type"]).String()
+		switch {
+		case r.Damage != "":
+			what = "damaged: " + r.Damage
+		case r.Tombstone:
+			what = "tombstone"
+		}
+		if !r.MetaTimestamp.IsZero() {
+			what += ", POST " + r.MetaTimestamp.Normal()
+		}
+		out = append(out, fmt.Sprintf("%s: %s %s", r.Device, r.Timestamp.Normal(), what))
+	}
+	return strings.Join(out, "; ")
+}
+
+// newestOf returns the newest readable record among all devices, or nil if there is none.
+func newestOf(records []*Record) *Record {
+	var best *Record
+	for _, r := range records {
+		if r.Damage == "" && (best == nil || r.Timestamp.After(best.Timestamp) || r.Timestamp == best.Timestamp && r.Tombstone) {
+			best = r
+		}
+	}
+	return best
+}
+
+func recordsByHash(records []Record) map[swift.Hash][]*Record {
+	by := map[swift.Hash][]*Record{}
+	for i := range records {
+		by[records[i].Hash] = append(by[records[i].Hash], &records[i])
+	}
+	return by
+}

@@ -105,12 +105,11 @@ func TestHealed(t *testing.T) {
 		}, "ghost orphan usage"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := &stored{hist: newHist()}
-			s.put(2, 4, 1, 201)
+			s := &stored{}
 			addHealthyCluster(s)
 			tc.build(s)
 			found := Healed(&Healing{
-				Seen: s.seen(), Hasher: hasher(t), Now: s.Facts.Wall(500 * sec), ReclaimAge: age, Late: 60 * sec,
+				Seen: s.seen(), Hasher: hasher(t), Now: s.tick(500).Time(), ReclaimAge: age, Late: 60 * sec,
 				Place: func(string, swift.Hash) []model.Device { return []model.Device{s.device(1), s.device(2), s.device(3)} },
 			})
 			if got := kinds(found); got != tc.want {
@@ -118,29 +117,4 @@ func TestHealed(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestDeletions(t *testing.T) {
-	tomb := func(s *stored, at int) { r := s.data(1, 1, at); r.Tombstone, r.Metadata = true, nil }
-	backdated := func(s *stored, after, at int) {
-		tomb(s, after)
-		s.records[len(s.records)-1].Timestamp = swift.TombstoneAfter(s.tick(after), s.tick(at).Time())
-	}
-	setExpiry := func(o *model.Op, s *stored, at int) { o.Req.Header.Set("X-Delete-At", s.tick(at).Normal()[:10]) }
-	runStored(t, []struct {
-		name  string
-		build func(s *stored)
-		want  string
-	}{
-		{"live object", func(s *stored) { s.put(2, 4, 1, 201); s.data(1, 1, 3) }, ""},
-		{"it was deleted", func(s *stored) { s.put(2, 4, 1, 201); s.del(6, 8, 204); tomb(s, 7) }, ""},
-		{"it came back", func(s *stored) { s.put(2, 4, 1, 201); s.del(6, 8, 204); s.data(1, 1, 3) }, "resurrected"},
-		{"tombstone without a DELETE", func(s *stored) { s.put(2, 4, 1, 201); tomb(s, 7) }, "undeserved"},
-		{"it has expired", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 50); tomb(s, 50) }, ""},
-		{"deleted before the write's expiry time", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 50); tomb(s, 7) }, "undeserved"},
-		{"it will expire", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 900); tomb(s, 900) }, "early"},
-		{"overwritten without expiry", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 50); s.put(6, 8, 2, 201); tomb(s, 50) }, "anew"},
-		{"expired, with a backdated tombstone", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 50); backdated(s, 3, 50) }, ""},
-		{"an overwrite has a backdated tombstone", func(s *stored) { setExpiry(s.put(2, 4, 1, 201), s, 50); s.put(6, 8, 2, 201); backdated(s, 7, 50) }, "anew"},
-	}, func(s *stored) []Violation { return Deletions(s.History, s.records, hasher(t), s.tick(500)) })
 }

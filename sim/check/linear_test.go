@@ -8,62 +8,13 @@ import (
 	"apus/sim/model"
 )
 
-func TestLinearizable(t *testing.T) {
-	runHistoryCases(t, []historyCase{
-		{"in order", func(h hist) {
-			h.miss(0, 0)
-			h.put(1, 2, 1, 201)
-			h.get(3, 4, 1)
-			h.put(5, 6, 2, 201)
-			h.head(7, 8, 2)
-			h.del(9, 10, 204)
-			h.miss(11, 12)
-			h.del(13, 14, 404)
-		}, ""},
-		{"concurrent writes", func(h hist) { h.put(1, 5, 1, 201); h.put(1, 5, 2, 201); h.get(6, 7, 1); h.get(8, 9, 1) }, ""},
-		{"read during the write", func(h hist) { h.put(1, 5, 1, 201); h.get(2, 3, 1); h.get(4, 6, 1) }, ""},
-		{"unknown write late", func(h hist) { h.put(1, 2, 1, 201); h.put(3, 4, 2, 0); h.get(5, 6, 1); h.get(7, 8, 2) }, ""},
-		{"unknown write never", func(h hist) { h.put(1, 2, 1, 201); h.put(3, 4, 2, 0); h.get(5, 6, 1) }, ""},
-		{"refused write", func(h hist) { h.put(1, 2, 1, 201); h.put(3, 4, 2, 413); h.get(5, 6, 1) }, ""},
-		{"plain reads may be stale", func(h hist) { h.put(1, 2, 1, 201); h.put(3, 4, 2, 201); h.get(5, 6, 1).Req.Newest = false }, ""},
-		{"status of a contended DELETE", func(h hist) { h.put(1, 5, 1, 201); h.del(2, 6, 404); h.get(7, 8, 1).ID = 2 }, ""},
-		{"create only", func(h hist) { h.put(1, 2, 1, 201).Req.Header.Set("If-None-Match", "*"); h.get(3, 4, 1) }, ""},
-		{"faults", func(h hist) { h.Facts.FaultFree = false; h.put(1, 2, 1, 201); h.miss(3, 4) }, ""},
-		{"skew", func(h hist) { h.Facts.Skew = sec; h.put(1, 2, 1, 201); h.miss(3, 4) }, ""},
-
-		{"stale read", func(h hist) { h.put(1, 2, 1, 201); h.put(3, 4, 2, 201); h.get(5, 6, 1) }, "order"},
-		{"lost write", func(h hist) { h.put(1, 2, 1, 201); h.miss(3, 4) }, "order"},
-		{"back and forth", func(h hist) { h.put(1, 5, 1, 201); h.put(1, 5, 2, 201); h.get(6, 7, 1); h.get(8, 9, 2) }, "order"},
-		{"deleted value reappears", func(h hist) { h.put(1, 2, 1, 201); h.del(3, 4, 204); h.get(5, 6, 1) }, "order"},
-		{"seen, then unseen", func(h hist) { h.put(1, 9, 1, 201); h.get(2, 3, 1); h.miss(4, 5) }, "order"},
-		{"DELETE of something says 404", func(h hist) { h.put(1, 2, 1, 201); h.del(3, 4, 404) }, "order"},
-		{"DELETE of nothing says 204", func(h hist) { h.del(3, 4, 204) }, "order"},
-		{"created twice", func(h hist) { h.put(1, 2, 1, 201); h.put(3, 4, 2, 201).Req.Header.Set("If-None-Match", "*") }, "order"},
-	}, func(h hist) []Violation {
-		v, pictures := Linearizable(h.History, DefaultLimits())
-		if len(pictures) != len(v.Violations) || v.Undecided != 0 {
-			t.Errorf("%d pictures, %+v", len(pictures), v)
-		}
-		return v.Violations
-	})
-}
-
-// TestUndecidedIsNoPass starts a search that cannot finish within its time limit.
 func TestUndecidedIsNoPass(t *testing.T) {
-	h := newHist()
-	for n := range 40 {
-		h.put(1, 100, n+1, 201)
+	h := node{&model.NodeHistory{}}
+	for n := range 20 {
+		h.put(2*n, 2*n+1, n+1, n+1, 201)
 	}
-	for n := range 40 {
-		h.get(2, 99, n+1)
-	}
-	h.get(101, 102, 1)
 	h.miss(103, 104)
-	v, _ := Linearizable(h.History, Limits{Time: time.Millisecond, Ops: 1000})
-	if v.Checked != 1 || v.Undecided != 1 || v.Violations != nil {
-		t.Errorf("%+v", v)
-	}
-	if v, _ = Linearizable(h.History, Limits{Time: time.Hour, Ops: 10}); v.Undecided != 1 {
+	if v := ObjectNode(h.NodeHistory, Limits{Time: time.Hour, Ops: 10}); v.Checked != 1 || v.Undecided != 1 || v.Violations != nil {
 		t.Errorf("too many operations: %+v", v)
 	}
 }
@@ -131,13 +82,13 @@ type nodeCase struct {
 	want  string
 }
 
-func runNode(t *testing.T, cases []nodeCase, check func(*model.NodeHistory, Limits) (Verdict, []Picture)) {
+func runNode(t *testing.T, cases []nodeCase, check func(*model.NodeHistory, Limits) Verdict) {
 	t.Helper()
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			h := node{&model.NodeHistory{}}
 			tc.build(h)
-			v, _ := check(h.NodeHistory, DefaultLimits())
+			v := check(h.NodeHistory, DefaultLimits())
 			if got := kinds(v.Violations); got != tc.want || v.Undecided != 0 {
 				t.Errorf("violations %q, want %q: %+v", got, tc.want, v)
 			}
@@ -235,8 +186,8 @@ func TestObjectNode(t *testing.T) {
 }
 
 func TestContainerNode(t *testing.T) {
-	strict := func(h *model.NodeHistory, l Limits) (Verdict, []Picture) { return ContainerNode(h, false, l) }
-	lax := func(h *model.NodeHistory, l Limits) (Verdict, []Picture) { return ContainerNode(h, true, l) }
+	strict := func(h *model.NodeHistory, l Limits) Verdict { return ContainerNode(h, false, l) }
+	lax := func(h *model.NodeHistory, l Limits) Verdict { return ContainerNode(h, true, l) }
 	lost := func(h node) { h.rowPut(1, 2, 10, 1, 201); h.crash(3, 4, true); h.list(5, 6, 0) }
 	runNode(t, []nodeCase{
 		{"in order", func(h node) {

@@ -33,7 +33,7 @@ import (
 // to the object overlaps the request, because the server does not check and act atomically.
 // While the clock is ahead by more than reclaim_age, a tombstone may be reclaimed at any
 // moment. The kind "torn" reports a body that differs from its value.
-func ObjectNode(h *model.NodeHistory, limits Limits) (Verdict, []Picture) {
+func ObjectNode(h *model.NodeHistory, limits Limits) Verdict {
 	return checkNode(h, limits, "object-node", objectModel())
 }
 
@@ -46,7 +46,7 @@ func ObjectNode(h *model.NodeHistory, limits Limits) (Verdict, []Picture) {
 // If lax is set, an acknowledged row may be lost in a power cut, as in Python Swift, which
 // appends rows to a file without syncing it. Without replicators or a second replica, that
 // would lose listing updates.
-func ContainerNode(h *model.NodeHistory, lax bool, limits Limits) (Verdict, []Picture) {
+func ContainerNode(h *model.NodeHistory, lax bool, limits Limits) Verdict {
 	return checkNode(h, limits, "container-node", rowModel(lax))
 }
 
@@ -59,13 +59,12 @@ func ContainerNode(h *model.NodeHistory, lax bool, limits Limits) (Verdict, []Pi
 //     and 409 if it remains;
 //   - POST returns 204 if the container exists, and then counts as a PUT, else 404;
 //   - HEAD returns 204 with the timestamp of the newest PUT, or 404.
-func DatabaseNode(h *model.NodeHistory, limits Limits) (Verdict, []Picture) {
+func DatabaseNode(h *model.NodeHistory, limits Limits) Verdict {
 	return checkNode(h, limits, "database-node", databaseModel())
 }
 
-func checkNode(h *model.NodeHistory, limits Limits, property string, m porcupine.Model) (Verdict, []Picture) {
+func checkNode(h *model.NodeHistory, limits Limits, property string, m porcupine.Model) Verdict {
 	v := Verdict{Property: property}
-	var pictures []Picture
 	names, by := nodeInputs(h)
 	for _, o := range h.Ops {
 		if o.Bad != "" {
@@ -74,11 +73,9 @@ func checkNode(h *model.NodeHistory, limits Limits, property string, m porcupine
 		}
 	}
 	for _, name := range names {
-		if pic := v.decide("order", string(name), m, by[name], limits, "no order of the requests explains the responses"); pic != nil {
-			pictures = append(pictures, *pic)
-		}
+		v.decide(string(name), m, by[name], limits)
 	}
-	return v, pictures
+	return v
 }
 
 // nodeInput is one request or crash, restricted to one name.

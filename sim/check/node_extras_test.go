@@ -166,7 +166,7 @@ func (h node) listFull(from, to, n, t, meta int) {
 }
 
 func TestContainerNodeTimes(t *testing.T) {
-	strict := func(h *model.NodeHistory, l Limits) (Verdict, []Picture) { return ContainerNode(h, false, l) }
+	strict := func(h *model.NodeHistory, l Limits) Verdict { return ContainerNode(h, false, l) }
 	runNode(t, []nodeCase{
 		{"each part by its own time", func(h node) {
 			h.mergeRow(1, 2, 10, 40, 50, 1, 5)

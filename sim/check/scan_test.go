@@ -73,7 +73,7 @@ func file(body string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(bod
 
 func good(n int) *fstest.MapFile {
 	v := model.NewValue(id(n), 3)
-	b, _ := io.ReadAll(v.Reader(0))
+	b, _ := io.ReadAll(v.Reader())
 	return file(string(b) + "\x00" + `{"name":"/a/c/o","Content-Length":"3","ETag":"` + v.ETag + `","Content-Type":"` + id(n).ContentType() + `","X-Object-Meta-Put":"p"}`)
 }
 

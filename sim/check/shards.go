@@ -276,11 +276,6 @@ func (j *healedChecker) checkRoot(d *Database, all map[swift.Path][]*Database, f
 	}
 }
 
-// holders returns the replicas among those of a container and its shards that should list a name.
-func holders(replicas []*Database, name string) []*Database {
-	return slices.DeleteFunc(slices.Clone(replicas), func(d *Database) bool { return !d.holds(name) })
-}
-
 // replicaID identifies one replica of a database.
 type replicaID struct {
 	path   swift.Path

@@ -13,7 +13,7 @@ import (
 // Usages checks the databases after all updates are delivered and the daemons have stopped.
 // The violation kinds and their guarantees are:
 //
-//   - "damaged": each database is readable, unless a fault destroyed its content;
+//   - "damaged": each database is readable;
 //   - "counts": the object and byte counts of each replica, and the container count of an
 //     account, match its own rows;
 //   - "untold": the container-updater has reported the current state of each container
@@ -21,14 +21,10 @@ import (
 //     after a PUT of the container;
 //   - "account": each account replica lists exactly the existing containers, with the
 //     counts of one of their replicas. The replicas of a container may differ, and each
-//     reports to all account replicas, so the last report wins. A report that two of three
-//     servers accepted is not repeated, so only containers created or deleted after all
-//     faults healed are checked. Handoffs receive no reports and are not checked;
-//   - "answer": each response to a client after the last change matches one of the
-//     replicas. A container's byte count includes its versions, which are in another
-//     container.
-func Usages(h *model.History, s *Seen) []Violation {
-	u := &usageChecker{h: h, containers: map[swift.Path][]*Database{}, accounts: map[string][]*Database{}}
+//     reports to all account replicas, so the last report wins. Handoffs receive no reports,
+//     and are not checked.
+func Usages(s *Seen) []Violation {
+	u := &usageChecker{containers: map[swift.Path][]*Database{}, accounts: map[string][]*Database{}}
 	held := map[swift.Path]map[model.Device]*Usage{}
 	for i := range s.Rows {
 		u.sum(held, &s.Rows[i])
@@ -38,9 +34,7 @@ func Usages(h *model.History, s *Seen) []Violation {
 		p := swift.Path{Account: d.Account, Container: d.Container}
 		switch {
 		case d.Damage != "":
-			if !h.Facts.WasDestroyed(d.Device) {
-				u.fail("damaged", d, "%s", d.Damage)
-			}
+			u.fail("damaged", d, "%s", d.Damage)
 		case d.Container == "":
 			u.accounts[d.Account] = append(u.accounts[d.Account], d)
 			if wrong := d.miscounts(); wrong != "" {
@@ -55,7 +49,7 @@ func Usages(h *model.History, s *Seen) []Violation {
 			if own := cmp.Or(d.Rows, &d.Usage); *rows != *own {
 				u.fail("counts", d, "its counts are %+v, but its rows add up to %+v", *own, *rows)
 			}
-			if d.Untold && !d.Put.IsZero() && !h.Facts.WasDestroyed(d.Device) {
+			if d.Untold && !d.Put.IsZero() {
 				u.fail("untold", d, "it has not reported its state to the account: put at %s, deleted at %s, usage %+v", d.Put.Internal(), d.Delete.Internal(), d.Usage)
 			}
 		}
@@ -67,7 +61,6 @@ func Usages(h *model.History, s *Seen) []Violation {
 			}
 		}
 	}
-	u.checkResponses()
 	slices.SortFunc(u.found, func(a, b Violation) int {
 		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Text, b.Text))
 	})
@@ -75,7 +68,6 @@ func Usages(h *model.History, s *Seen) []Violation {
 }
 
 type usageChecker struct {
-	h          *model.History
 	containers map[swift.Path][]*Database // replicas by container
 	accounts   map[string][]*Database
 	found      []Violation
@@ -83,7 +75,7 @@ type usageChecker struct {
 
 func (u *usageChecker) fail(kind string, d *Database, format string, args ...any) {
 	u.found = append(u.found, Violation{
-		Property: "usage", Kind: kind, Path: swift.Path{Account: d.Account, Container: d.Container}.String(), At: u.h.Facts.Healed,
+		Property: "usage", Kind: kind, Path: swift.Path{Account: d.Account, Container: d.Container}.String(),
 		Text: fmt.Sprintf("the replica on %s: ", d.Device) + fmt.Sprintf(format, args...),
 	})
 }
@@ -133,7 +125,7 @@ func (u *usageChecker) checkContainerRows(d *Database) {
 		rows[d.Listed[i].Name] = &d.Listed[i]
 	}
 	for p, replicas := range u.containers {
-		if p.Account != d.Account || !u.changedAfterHealing(replicas) {
+		if p.Account != d.Account || !agreeOnExistence(replicas) {
 			continue
 		}
 		row := rows[p.Container]
@@ -149,17 +141,9 @@ func (u *usageChecker) checkContainerRows(d *Database) {
 	}
 }
 
-// changedAfterHealing reports whether all replicas of a container were created or deleted by
-// the same request after all faults healed.
-func (u *usageChecker) changedAfterHealing(replicas []*Database) bool {
-	healed := swift.TimestampOf(u.h.Facts.Wall(u.h.Facts.Healed + u.h.Facts.Settle))
-	first := replicas[0]
-	for _, d := range replicas {
-		if d.Put != first.Put || d.Delete != first.Delete || !d.Put.After(healed) && !d.Delete.After(healed) {
-			return false
-		}
-	}
-	return true
+// agreeOnExistence reports whether all replicas of a container were created and deleted by the same requests.
+func agreeOnExistence(replicas []*Database) bool {
+	return !slices.ContainsFunc(replicas, func(d *Database) bool { return d.Put != replicas[0].Put || d.Delete != replicas[0].Delete })
 }
 
 func describeRow(r *ContainerRow) string {
@@ -176,87 +160,4 @@ func describeDatabases(replicas []*Database) string {
 	}
 	slices.Sort(out)
 	return strings.Join(out, "; ")
-}
-
-// checkResponses checks the responses that clients received after the last change.
-func (u *usageChecker) checkResponses() {
-	for _, o := range u.h.Ops {
-		if still := u.h.Facts.Still; still == 0 || o.Start < still || !o.Resp.Success() {
-			continue
-		}
-		matches, replicas := u.accountMatcher(o), u.accounts[string(o.Account)]
-		if o.Kind == model.ContainerHead {
-			matches, replicas = u.containerMatcher(o), u.containers[o.Path()]
-		}
-		if matches != nil && !slices.ContainsFunc(replicas, matches) {
-			u.found = append(u.found, violation("usage", "answer", o, nil,
-				"the response matches no replica: %v, rows %+v", counts(o), o.Resp.Rows))
-		}
-	}
-}
-
-// counts returns the count and usage headers of a response.
-func counts(o *model.Op) map[string]string {
-	out := map[string]string{}
-	for name := range o.Resp.Header {
-		if strings.HasSuffix(name, "-Count") || strings.HasSuffix(name, "-Used") {
-			out[name] = o.Resp.Header.Get(name)
-		}
-	}
-	return out
-}
-
-func (u *usageChecker) containerMatcher(o *model.Op) func(*Database) bool {
-	bytes := []int64{0} // of versions
-	if versions := u.containers[versionsOf(o.Path())]; versions != nil {
-		bytes = nil
-		for _, v := range versions {
-			bytes = append(bytes, v.Usage.Bytes)
-		}
-	}
-	return func(d *Database) bool {
-		return o.Resp.Header.Get("X-Container-Object-Count") == itoa(d.Usage.Objects) &&
-			slices.ContainsFunc(bytes, func(n int64) bool { return o.Resp.Header.Get("X-Container-Bytes-Used") == itoa(d.Usage.Bytes+n) })
-	}
-}
-
-// accountMatcher returns a function that reports whether a replica matches the response, or
-// nil if o is not an account HEAD or a full account listing.
-func (u *usageChecker) accountMatcher(o *model.Op) func(*Database) bool {
-	if o.Kind != model.AccountHead && (o.Kind != model.AccountGet || o.Resp.Rows == nil || o.Req.Query != WholeListing) {
-		return nil
-	}
-	return func(d *Database) bool {
-		if o.Resp.Header.Get("X-Account-Container-Count") != itoa(d.Containers) ||
-			o.Resp.Header.Get("X-Account-Object-Count") != itoa(d.Usage.Objects) ||
-			o.Resp.Header.Get("X-Account-Bytes-Used") != itoa(d.Usage.Bytes) {
-			return false
-		}
-		return o.Kind == model.AccountHead || slices.Equal(o.Resp.Rows, d.listing(o.Resp.Rows))
-	}
-}
-
-// WholeListing is the query string of an unfiltered listing.
-const WholeListing = "format=json"
-
-// listing returns the expected listing of the account. The LastModified of each container is
-// copied from the actual rows.
-func (d *Database) listing(actual []model.Row) []model.Row {
-	out := []model.Row{}
-	versions := map[string]int64{}
-	for _, c := range d.Listed {
-		versions[c.Name] = c.Usage.Bytes
-	}
-	for _, c := range d.Listed {
-		// Containers with reserved names belong to filters and are hidden.
-		if c.Deleted || strings.HasPrefix(c.Name, reserved) {
-			continue
-		}
-		row := model.Row{Name: model.Name(c.Name), Bytes: c.Usage.Bytes + versions[versionsOf(swift.Path{Container: c.Name}).Container], Count: c.Usage.Objects}
-		if i := len(out); i < len(actual) {
-			row.LastModified = actual[i].LastModified
-		}
-		out = append(out, row)
-	}
-	return out
 }

@@ -39,8 +39,7 @@ type Encryption struct {
 	hidden  [][]byte          // what no log may contain
 	mu      struct {
 		sync.Mutex
-		logged  string // the first line with a secret
-		outages []Outage
+		logged string // the first line with a secret
 	}
 }
 

@@ -95,7 +95,6 @@ type process struct {
 	machine *machine
 	kind    daemon.Kind
 	conf    string
-	options atomic.Pointer[map[string]string] // set by Reconfigure
 
 	mu struct {
 		sync.Mutex
@@ -144,7 +143,6 @@ func (p *process) start() {
 	}
 	p.mu.inc = inc
 	p.machine.cluster.world.Milestone("start", inc.name)
-	p.machine.cluster.cfg.encryption.watchBoot(p, inc)
 	go func() {
 		defer close(inc.done)
 		p.supervise(ctx, inc)
@@ -192,9 +190,6 @@ func (p *process) program(h *host.Host) (program, error) {
 		return newNodeProgram(p.machine, h), nil
 	}
 	g := &daemon.Group{}
-	if options := p.options.Load(); options != nil {
-		g.Options = *options
-	}
 	if change := p.machine.cluster.cfg.Group; change != nil {
 		change(g)
 	}

@@ -15,41 +15,6 @@ import (
 	simnet "apus/sim/net"
 )
 
-// Outage is a time in which a proxy accepted no connections because it was being restarted for
-// new root secrets, or was fetching them from the key server.
-type Outage struct {
-	Machine  string
-	From, To time.Time
-}
-
-// Outages returns the outages that encryption has caused so far.
-func (e *Encryption) Outages() []Outage {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return slices.Clone(e.mu.outages)
-}
-
-func (e *Encryption) endOutage(m *machine, from time.Time) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.mu.outages = append(e.mu.outages, Outage{m.name, from, time.Now()})
-}
-
-// watchBoot records how long a proxy that needs a key server takes to start. e may be nil.
-func (e *Encryption) watchBoot(p *process, inc *incarnation) {
-	if e == nil || e.Keymaster == Keymaster || p.kind != daemon.ProxyServer {
-		return
-	}
-	from := time.Now()
-	go func() {
-		select {
-		case <-inc.ready:
-		case <-inc.done:
-		}
-		e.endOutage(p.machine, from)
-	}()
-}
-
 // SetRootSecrets gives every machine the root secrets with the given IDs, and restarts the proxies
 // one after another. It may be called while faults are applied: a proxy that is down stays down.
 func (c *Cluster) SetRootSecrets(ctx context.Context, active string, ids ...string) error {
@@ -63,7 +28,7 @@ func (c *Cluster) SetRootSecrets(ctx context.Context, active string, ids ...stri
 			}
 		}
 		if p := m.find(string(daemon.ProxyServer)); p != nil {
-			if err := p.restart(ctx, e); err != nil {
+			if err := p.restart(ctx); err != nil {
 				return err
 			}
 		}
@@ -90,13 +55,10 @@ func (p *process) current() *incarnation {
 }
 
 // restart restarts the process if it is running, and waits until it is ready or killed.
-func (p *process) restart(ctx context.Context, e *Encryption) error {
-	from, start := time.Now(), p.deferredStart()
+func (p *process) restart(ctx context.Context) error {
+	start := p.deferredStart()
 	if p.current() == nil {
 		return nil
-	}
-	if e != nil {
-		defer e.endOutage(p.machine, from)
 	}
 	if err := p.shutdown(true); err != nil {
 		return err

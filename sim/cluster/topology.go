@@ -52,7 +52,9 @@ func (c Config) Topology() budget.Topology {
 			processes = append(processes, strings.TrimSuffix(string(k), "-server"))
 		}
 		for _, k := range c.background(i) {
-			processes = append(processes, string(k))
+			if !c.Repair.OnDemand {
+				processes = append(processes, string(k))
+			}
 		}
 		out = append(out, budget.Node{Name: c.machineName(nodeName(i)), Zone: i + 1, Devices: devices, Processes: processes})
 	}

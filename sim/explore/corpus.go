@@ -11,16 +11,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"apus/faults/catalog"
-	"apus/faults/plan"
 )
 
 // Run holds the inputs of a run. The seed generates everything else, such as the cluster and
 // its clients.
 type Run struct {
 	Seed uint64
-	Plan string // the fault plan
 	Vary string // the value of [VaryOption]
 }
 
@@ -29,7 +25,6 @@ type Run struct {
 type corpus struct {
 	dir      string
 	scenario string
-	varies   bool // the runs have a Vary and no Plan
 	runs     []corpusEntry
 	hits     map[string]int // by feature, the number of runs that had it, whether saved or not
 }
@@ -47,24 +42,18 @@ const runsPerFeature = 2
 // blocksNote is part of the first line of a file whose run was saved with block coverage.
 const blocksNote = " blocks of code"
 
-// suffix returns the extension of corpus files.
-func (c *corpus) suffix() string {
-	if c.varies {
-		return ".vary"
-	}
-	return ".plan"
-}
+// suffix is the extension of corpus files.
+const suffix = ".vary"
 
-// file returns the path of a run's file. If the run has a plan, the file can be passed to
-// apus-sim as a plan.
+// file returns the path of a run's file.
 func (c *corpus) file(r Run) string {
-	sum := sha256.Sum256([]byte(r.Plan + r.Vary))
-	return filepath.Join(c.dir, fmt.Sprintf("%s-%d-%x%s", c.scenario, r.Seed, sum[:4], c.suffix()))
+	sum := sha256.Sum256([]byte(r.Vary))
+	return filepath.Join(c.dir, fmt.Sprintf("%s-%d-%x%s", c.scenario, r.Seed, sum[:4], suffix))
 }
 
 // load reads the saved runs in the order of their file names. It ignores other files.
 func (c *corpus) load() ([]Run, error) {
-	names, err := filepath.Glob(filepath.Join(escapeGlob(c.dir), c.scenario+"-*-*"+c.suffix()))
+	names, err := filepath.Glob(filepath.Join(escapeGlob(c.dir), c.scenario+"-*-*"+suffix))
 	if err != nil {
 		return nil, err
 	}
@@ -74,28 +63,21 @@ func (c *corpus) load() ([]Run, error) {
 		if err != nil {
 			return nil, err
 		}
-		r, err := c.parse(string(text))
+		r, err := parse(string(text))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w; remove the file if it is not needed", name, err)
 		}
 		r.Seed, err = strconv.ParseUint(strings.Split(filepath.Base(name), "-")[1], 10, 64)
 		if err != nil {
-			return nil, fmt.Errorf("%s: the file name has no seed; expected a name such as %s-17-0a1b2c3d%s", name, c.scenario, c.suffix())
+			return nil, fmt.Errorf("%s: the file name has no seed; expected a name such as %s-17-0a1b2c3d%s", name, c.scenario, suffix)
 		}
 		runs = append(runs, r)
 	}
 	return runs, nil
 }
 
-// parse parses a corpus file: comment lines, and a fault plan or a list of variations.
-func (c *corpus) parse(text string) (Run, error) {
-	if !c.varies {
-		p, err := plan.Parse(text)
-		if err != nil {
-			return Run{}, err
-		}
-		return Run{Plan: p.String()}, p.Validate(catalog.Vocabulary{})
-	}
+// parse parses a corpus file: comment lines, and a list of variations.
+func parse(text string) (Run, error) {
 	var numbers []string
 	for line := range strings.Lines(text) {
 		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
@@ -156,7 +138,7 @@ func (c *corpus) save(r Run, marks []string, blocks int) error {
 	if blocks > 0 {
 		marks = append(slices.Clip(marks), fmt.Sprint(blocks, blocksNote))
 	}
-	text := fmt.Sprintf("# seed %d of scenario %s, which reaches %s\n%s", r.Seed, c.scenario, strings.Join(marks, ", "), r.Plan)
+	text := fmt.Sprintf("# seed %d of scenario %s, which reaches %s\n", r.Seed, c.scenario, strings.Join(marks, ", "))
 	if r.Vary != "" {
 		text += r.Vary + "\n"
 	}

@@ -12,16 +12,11 @@ import (
 	"slices"
 	"strings"
 
-	"apus/faults/nemesis"
-	"apus/faults/plan"
-	"apus/sim/engine"
 	"apus/sim/scenario"
-	"apus/sim/scenario/harness"
 )
 
 // VaryOption is the scenario option whose value is a comma-separated list of numbers, each of
-// which regenerates one part of the seed's run. If a scenario accepts it, a search appends
-// numbers to that list instead of mutating fault plans.
+// which regenerates one part of the seed's run. A search mutates a run by appending a number.
 const VaryOption = "vary"
 
 // Search is the state of a search in one scenario.
@@ -29,7 +24,6 @@ type Search struct {
 	// Next is the first unused seed.
 	Next uint64
 
-	entry  *scenario.Entry
 	corpus corpus
 	old    []Run // saved by an earlier search and not yet rerun
 	round  uint64
@@ -39,11 +33,10 @@ type Search struct {
 // stay only if they are still useful. New seeds start at first or, if that is 0, after the
 // highest seed in the corpus.
 func New(dir, name string, entry *scenario.Entry, first uint64) (*Search, error) {
-	varies := slices.Contains(entry.Options, VaryOption)
-	if entry.Ground == nil && !varies {
-		return nil, fmt.Errorf("scenario %s generates no faults that could be mutated, and has no option %s", name, VaryOption)
+	if !slices.Contains(entry.Options, VaryOption) {
+		return nil, fmt.Errorf("the runs of scenario %s cannot be mutated, because it has no option %s; use general or one of its presets", name, VaryOption)
 	}
-	s := &Search{Next: first, entry: entry, corpus: corpus{dir: dir, scenario: name, varies: varies, hits: map[string]int{}}}
+	s := &Search{Next: first, corpus: corpus{dir: dir, scenario: name, hits: map[string]int{}}}
 	var err error
 	if s.old, err = s.corpus.load(); err != nil {
 		return nil, err
@@ -64,56 +57,32 @@ func (s *Search) CorpusSize() int { return len(s.corpus.runs) }
 func (s *Search) File(r Run) string { return s.corpus.file(r) }
 
 // Round returns the next n distinct runs to try.
-func (s *Search) Round(n int) ([]Run, error) {
+func (s *Search) Round(n int) (runs []Run) {
 	s.round++
 	rng := rand.New(rand.NewPCG(s.Next, s.round))
-	var runs []Run
-	tried := map[Run]bool{}
 	for len(runs) < n {
-		r, err := s.nextRun(rng)
-		if err != nil {
-			return nil, err
-		}
-		if !tried[r] {
-			tried[r], runs = true, append(runs, r)
+		if r := s.nextRun(rng); !slices.Contains(runs, r) {
+			runs = append(runs, r)
 		}
 	}
-	return runs, nil
+	return runs
 }
 
 // nextRun returns the runs saved by an earlier search until there are none left. After that it
-// returns either a new seed or a mutation of a saved run. A mutated plan runs with the original
-// seed's cluster and clients or those of a new seed.
-func (s *Search) nextRun(rng *rand.Rand) (Run, error) {
+// returns either a new seed or a mutation of a saved run.
+func (s *Search) nextRun(rng *rand.Rand) Run {
 	if len(s.old) > 0 {
 		r := s.old[0]
 		s.old = s.old[1:]
-		return r, nil
+		return r
 	}
 	const fresh = 2 // one run in this many uses an unmutated seed
 	from, found := s.corpus.pick(rng)
-	switch mutate := found && rng.IntN(fresh) != 0; {
-	case s.corpus.varies && mutate:
-		from.Vary = strings.TrimPrefix(fmt.Sprint(from.Vary, ",", rng.Uint64()), ",")
-		return from, nil
-	case s.corpus.varies:
-		return Run{Seed: s.nextSeed()}, nil
-	case !mutate:
-		seed := s.nextSeed()
-		options, err := s.entry.Settle(engine.NewWorld(seed))
-		return Run{Seed: seed, Plan: options[harness.PlanOption]}, err
+	if !found || rng.IntN(fresh) == 0 {
+		return Run{Seed: s.nextSeed()}
 	}
-	p, err := plan.Parse(from.Plan)
-	if err != nil {
-		return Run{}, err
-	}
-	r := Run{Seed: from.Seed}
-	if rng.IntN(2) == 0 {
-		r.Seed = s.nextSeed()
-	}
-	g := s.entry.Ground(engine.NewWorld(r.Seed))
-	r.Plan = nemesis.Vary(rng, p, g.Topology, g.Rules, g.Length).String()
-	return r, nil
+	from.Vary = strings.TrimPrefix(fmt.Sprint(from.Vary, ",", rng.Uint64()), ",")
+	return from
 }
 
 func (s *Search) nextSeed() uint64 {

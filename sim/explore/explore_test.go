@@ -2,51 +2,28 @@ package explore
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"apus/faults/plan"
-	"apus/sim/engine"
 	"apus/sim/scenario"
-	"apus/sim/scenario/harness"
 )
+
+var varying = &scenario.Entry{Options: []string{VaryOption}}
 
 func newSearch(t *testing.T, dir string) *Search {
 	t.Helper()
-	// The counts of TestSearch assume runs of the usual length, which sharding and relinking extend.
-	entry := *scenario.Registry()["random"]
-	plain := func(w *engine.World) *engine.World {
-		options := map[string]string{harness.ShardingOption: "off", harness.RelinkOption: "off"}
-		maps.Copy(options, w.Options)
-		w.Options = options
-		return w
-	}
-	settle, ground := entry.Settle, entry.Ground
-	entry.Settle = func(w *engine.World) (map[string]string, error) { return settle(plain(w)) }
-	entry.Ground = func(w *engine.World) harness.Ground { return ground(plain(w)) }
-	s, err := New(dir, "random", &entry, 1)
+	s, err := New(dir, "fake", varying, 0)
 	require.NoError(t, err)
 	return s
 }
 
-// fakeMarks returns the marks that a run would hit if every three consecutive faults, each
-// less than a second after the previous one, formed a mark.
-func fakeMarks(t *testing.T, r Run) (reached []string) {
-	t.Helper()
-	p, err := plan.Parse(r.Plan)
-	require.NoError(t, err)
-	for i := 2; i < len(p); i++ {
-		if p[i].At-p[i-1].At < time.Second && p[i-1].At-p[i-2].At < time.Second {
-			reached = append(reached, p[i-2].Kind+", "+p[i-1].Kind+", "+p[i].Kind)
-		}
-	}
-	return reached
+// fakeMarks returns the marks of a scenario in which each variation leads one step deeper.
+func fakeMarks(r Run) []string {
+	return []string{fmt.Sprint("depth ", len(strings.FieldsFunc(r.Vary, func(c rune) bool { return c == ',' })))}
 }
 
 // runRounds runs a search for some rounds and returns the runs tried and the marks found.
@@ -54,11 +31,10 @@ func runRounds(t *testing.T, s *Search, rounds int) (tried []Run, found map[stri
 	t.Helper()
 	found = map[string]bool{}
 	for range rounds {
-		runs, err := s.Round(8)
-		require.NoError(t, err)
+		runs := s.Round(8)
 		require.Len(t, runs, 8)
 		for _, r := range runs {
-			first, err := s.Learn(r, fakeMarks(t, r))
+			first, err := s.Learn(r, fakeMarks(r))
 			require.NoError(t, err)
 			for _, place := range first {
 				require.False(t, found[place], "%s is found twice", place)
@@ -80,10 +56,9 @@ func TestSearch(t *testing.T) {
 	alone := map[string]bool{}
 	seeds := newSearch(t, t.TempDir())
 	for range rounds {
-		runs, err := seeds.Round(8) // without Learn, nothing is mutated
-		require.NoError(t, err)
+		runs := seeds.Round(8) // without Learn, nothing is mutated
 		for _, r := range runs {
-			for _, place := range fakeMarks(t, r) {
+			for _, place := range fakeMarks(r) {
 				alone[place] = true
 			}
 		}
@@ -105,8 +80,7 @@ func TestCorpusIsRerunAndPruned(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "notes.txt"), []byte("mine"), 0o644))
 
 	s = newSearch(t, dir)
-	runs, err := s.Round(kept)
-	require.NoError(t, err)
+	runs := s.Round(kept)
 	for i, r := range runs {
 		require.FileExists(t, s.File(r), "it was kept")
 		var reached []string
@@ -122,35 +96,15 @@ func TestCorpusIsRerunAndPruned(t *testing.T) {
 	text, err := os.ReadFile(s.File(runs[0]))
 	require.NoError(t, err)
 	require.True(t, strings.HasPrefix(string(text), "# seed "), "%s", text)
-	read, err := plan.Parse(string(text))
+	read, err := parse(string(text))
 	require.NoError(t, err)
-	require.Equal(t, runs[0].Plan, read.String())
-}
-
-func TestBadCorpus(t *testing.T) {
-	for name, text := range map[string]string{
-		"random-1-0a1b2c3d.plan": "at noon kill node1\n", "random-2-0a1b2c3d.plan": "at 1s sulk node1\n", "random-x-0a1b2c3d.plan": "",
-	} {
-		dir := t.TempDir()
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
-		_, err := New(dir, "random", scenario.Registry()["random"], 1)
-		require.ErrorContains(t, err, name)
-	}
-	_, err := New(t.TempDir(), "backend-api", scenario.Registry()["backend-api"], 1)
-	require.ErrorContains(t, err, "backend-api generates no faults")
-}
-
-func newVarySearch(t *testing.T, dir string) *Search {
-	t.Helper()
-	s, err := New(dir, "fake", &scenario.Entry{Options: []string{VaryOption}}, 0)
-	require.NoError(t, err)
-	return s
+	require.Equal(t, runs[0].Vary, read.Vary)
 }
 
 // A run with one rare block is mutated more often than runs with many common ones, and a
 // mutation appends one number.
 func TestRareBlocksCountMost(t *testing.T) {
-	s := newVarySearch(t, t.TempDir())
+	s := newSearch(t, t.TempDir())
 	var common []string
 	for i := range 1000 {
 		common = append(common, fmt.Sprint("block ", i))
@@ -165,8 +119,7 @@ func TestRareBlocksCountMost(t *testing.T) {
 	require.Equal(t, 1, blocks)
 	require.Equal(t, 3, s.CorpusSize())
 
-	runs, err := s.Round(200)
-	require.NoError(t, err)
+	runs := s.Round(200)
 	mutations := 0
 	for _, r := range runs {
 		if r.Seed == 5000 {
@@ -182,19 +135,18 @@ func TestVariationsAreSaved(t *testing.T) {
 	dir := t.TempDir()
 	saved := []Run{{Seed: 1}, {Seed: 2, Vary: "18446744073709551615,3"}}
 	for _, r := range saved {
-		_, _, err := newVarySearch(t, dir).LearnBlocks(r, []string{"mark"}, []string{"block"})
+		_, _, err := newSearch(t, dir).LearnBlocks(r, []string{"mark"}, []string{"block"})
 		require.NoError(t, err)
 	}
-	s := newVarySearch(t, dir)
-	runs, err := s.Round(2)
-	require.NoError(t, err)
+	s := newSearch(t, dir)
+	runs := s.Round(2)
 	require.Equal(t, saved, runs)
 
 	for seed := range uint64(runsPerFeature) {
 		_, _, err := s.LearnBlocks(Run{Seed: 10 + seed}, nil, []string{"block"})
 		require.NoError(t, err)
 	}
-	_, err = newVarySearch(t, dir).Learn(saved[0], []string{"mark"})
+	_, err := newSearch(t, dir).Learn(saved[0], []string{"mark"})
 	require.NoError(t, err)
 	_, err = s.Learn(saved[0], nil)
 	require.NoError(t, err)
@@ -204,6 +156,15 @@ func TestVariationsAreSaved(t *testing.T) {
 	require.NoFileExists(t, s.File(saved[1]))
 
 	require.NoError(t, os.WriteFile(s.File(saved[1]), []byte("1,x\n"), 0o644))
-	_, err = New(dir, "fake", s.entry, 0)
+	_, err = New(dir, "fake", varying, 0)
 	require.ErrorContains(t, err, `"x" is not an unsigned 64-bit integer`)
+}
+
+func TestBadCorpus(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "fake-x-0a1b2c3d.vary"), nil, 0o644))
+	_, err := New(dir, "fake", varying, 1)
+	require.ErrorContains(t, err, "fake-x-0a1b2c3d.vary: the file name has no seed")
+	_, err = New(t.TempDir(), "backend-api", scenario.Registry()["backend-api"], 1)
+	require.ErrorContains(t, err, "the runs of scenario backend-api cannot be mutated")
 }

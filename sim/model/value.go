@@ -6,8 +6,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -68,93 +66,20 @@ func ValueOfType(contentType string) ValueID {
 
 // Value is the content that one PUT wrote or tried to write.
 type Value struct {
-	ID   ValueID `json:"id"`
-	Size int64   `json:"size"`
-	// ETag is the MD5 of the content or, for a large object, the MD5 of the ETags of its
-	// segments. It has no quotes.
-	ETag string `json:"etag"`
-	// Parts are the segments of a large object, in order.
-	Parts []Part `json:"parts,omitempty"`
-	// MD5 is the MD5 of the content of a large object.
-	MD5 string `json:"md5,omitempty"`
-	// Copy is true if the value is a copy of another one, which only the ETag in responses and
-	// records identifies. Size and ETag are unknown.
-	Copy bool `json:"copy,omitempty"`
+	ID   ValueID
+	Size int64
+	ETag string // the MD5 of the content, without quotes
 }
 
-// Sum returns the MD5 of the content, or "" if it is unknown.
-func (v Value) Sum() string {
-	if v.Parts != nil {
-		return v.MD5
-	}
-	return v.ETag
-}
-
-// As returns a plain object with the same content and another ID.
-func (v Value) As(id ValueID) Value {
-	parts := v.Parts
-	if parts == nil {
-		parts = []Part{{Value: v.ID, Size: v.Size, ETag: v.ETag}}
-	}
-	return Value{ID: id, Size: v.Size, ETag: v.Sum(), Parts: parts, Copy: true}
-}
-
-// Part is a segment: a value stored under its own name.
-type Part struct {
-	Value     ValueID `json:"value"`
-	Size      int64   `json:"size"`
-	ETag      string  `json:"etag"`
-	Container Name    `json:"container"`
-	Object    Name    `json:"object"`
-}
-
-// BySum indexes the values that are not copies by the MD5 of their content.
-func BySum(values map[ValueID]Value) map[string]ValueID {
-	out := map[string]ValueID{}
-	for _, id := range slices.Sorted(maps.Keys(values)) {
-		if v := values[id]; !v.Copy {
-			out[v.Sum()] = id
-		}
-	}
-	return out
-}
-
-// NewValue returns a plain value of the given size.
+// NewValue returns a value of the given size.
 func NewValue(id ValueID, size int64) Value {
 	h := md5.New()
 	_, _ = io.Copy(h, io.NewSectionReader(Content(id), 0, size))
 	return Value{ID: id, Size: size, ETag: hex.EncodeToString(h.Sum(nil))}
 }
 
-// NewLarge returns a large object made of parts.
-func NewLarge(id ValueID, parts []Part) Value {
-	v := Value{ID: id, Parts: parts}
-	h := md5.New()
-	for _, p := range parts {
-		v.Size += p.Size
-		_, _ = io.WriteString(h, p.ETag)
-	}
-	v.ETag = hex.EncodeToString(h.Sum(nil))
-	content := md5.New()
-	_, _ = io.Copy(content, v.Reader(0))
-	v.MD5 = hex.EncodeToString(content.Sum(nil))
-	return v
-}
-
-// Reader reads the content of the value from an offset.
-func (v Value) Reader(offset int64) io.Reader {
-	if v.Parts == nil {
-		return io.NewSectionReader(Content(v.ID), offset, max(v.Size-offset, 0))
-	}
-	var rs []io.Reader
-	for _, p := range v.Parts {
-		if offset < p.Size {
-			rs = append(rs, io.NewSectionReader(Content(p.Value), offset, p.Size-offset))
-		}
-		offset = max(offset-p.Size, 0)
-	}
-	return io.MultiReader(rs...)
-}
+// Reader reads the content of the value.
+func (v Value) Reader() io.Reader { return io.NewSectionReader(Content(v.ID), 0, v.Size) }
 
 // Content is the endless content of a value. It consists of 16-byte blocks, each with the ID
 // and a word derived from the ID and the block number, so that a stray piece can be identified
@@ -213,29 +138,23 @@ func Describe(p []byte) string {
 	return fmt.Sprintf("unknown bytes %x", p[:min(len(p), 16)])
 }
 
-// Compare reads r to its end and compares it with the content of v from offset. The returned
-// span has Got, Bad and Found set. The error is any read error other than io.EOF.
-func (v Value) Compare(r io.Reader, offset int64) (Span, error) {
-	s := Span{Start: offset, Bad: -1}
-	want := v.Reader(offset)
-	buf, ref := make([]byte, 32<<10), make([]byte, 32<<10)
-	for {
-		n, err := r.Read(buf)
-		if n > 0 && s.Bad < 0 {
-			m, _ := io.ReadFull(want, ref[:n])
-			if i := firstDiff(buf[:n], ref[:m]); i >= 0 {
-				s.Bad = offset + s.Got + int64(i)
-				s.Found = Describe(buf[i:min(n, i+64)])
-			}
-		}
-		s.Got += int64(n)
-		if err == io.EOF {
-			return s, nil
-		}
-		if err != nil {
-			return s, err
-		}
+// Comparison is the result of comparing a body with a value.
+type Comparison struct {
+	Got int64 // bytes received
+	// Bad is the offset of the first byte that differs, or -1 if none does. Found describes the bytes at that offset.
+	Bad   int64
+	Found string
+}
+
+// Compare reads r to its end and compares it with the content of v. The error is any read error other than io.EOF.
+func (v Value) Compare(r io.Reader) (Comparison, error) {
+	body, err := io.ReadAll(r)
+	want, _ := io.ReadAll(v.Reader()) // it cannot fail
+	c := Comparison{Got: int64(len(body)), Bad: int64(firstDiff(body, want))}
+	if c.Bad >= 0 {
+		c.Found = Describe(body[c.Bad:min(c.Got, c.Bad+64)])
 	}
+	return c, err
 }
 
 // firstDiff returns the first index at which a differs from b, or -1 if b starts with a.

@@ -2,11 +2,10 @@ package mutant
 
 // partitionPowerBugs returns bugs in a partition power increase.
 func partitionPowerBugs() []Mutant {
-	on := map[string]string{"relink": "on"}
 	return []Mutant{
 		{
 			Name: "cleanup-trusts-relink-state", Bug: "the relinker's cleanup skips the partitions that the relink step has recorded as done",
-			Scenario: "random", Options: on, Property: "relink/leftover",
+			Scenario: "random", Options: options("operator=relink profile=calm"), Property: "relink/leftover",
 			Edits: []Edit{{"impl/object/relinker/state.go", "\t\ts.PrevPartPower = &old.PartPower\n", "\t\ts.PrevPartPower, s.Done = &old.PartPower, old.Done\n"}},
 		}, {
 			Name: "relinker-skips-new-directories", Bug: "the relinker links only the objects that the new partition already has, and the cleanup deletes the others",
@@ -14,7 +13,7 @@ func partitionPowerBugs() []Mutant {
 			Edits: []Edit{{"impl/storage/diskfile/relinker.go", "\tfor _, file := range m.required() {\n", "\tfor _, file := range m.required() {\n\t\tif len(m.cur) == 0 {\n\t\t\tbreak\n\t\t}\n"}},
 		}, {
 			Name: "links-removed-with-handoff", Bug: "during a partition power increase, reverting a directory also removes the objects that have their other link in it, which were not sent",
-			Scenario: "heal", Options: on, Property: "durability/lost",
+			Scenario: "backend", Options: options("subject=objects rings=increased"), Property: "copies/lost",
 			Edits: []Edit{{"impl/object/repair/peers.go", "\t\tfoundLinks = foundLinks || !j.owns(hash)\n",
 				"\t\tif last := swift.NewTimestamp(swift.MaxTicks, 0); !j.owns(hash) && s.Proved != nil {\n" +
 					"\t\t\t_ = s.Proved(ssync.Proof{Hash: hash, Data: last, Meta: last, ContentType: last})\n\t\t}\n"},

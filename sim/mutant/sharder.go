@@ -1,21 +1,19 @@
 package mutant
 
-// foundBySharding returns a bug for the runs of the general workload that shard their containers.
+// foundBySharding returns a bug for the runs that shard their containers during a fault plan.
 func foundBySharding(name, bug, property string, edits ...Edit) Mutant {
-	m := foundBy("random", name, bug, property, edits...)
-	m.Options = map[string]string{"sharding": "on", "relink": "off", "rotation": "off"}
-	return m
+	return foundWith("random", "sharding=on", name, bug, property, edits...)
 }
 
 // foundWithPlan is like foundBySharding, with a fixed fault plan.
 func foundWithPlan(plan, name, bug, property string, edits ...Edit) Mutant {
 	m := foundBySharding(name, bug, property, edits...)
-	m.Options["plan"] = plan
+	m.Options["plan"], m.Options["consistency"] = plan, "eventual"
 	return m
 }
 
 // missedShards is a fault plan in which one node misses the creation of the first shards.
-const missedShards = "at 14s for 25s kill node1\n"
+const missedShards = "at 0s for 12s kill node1\n"
 
 // sharderBugs returns bugs in sharding and shrinking.
 func sharderBugs() []Mutant {
@@ -28,7 +26,7 @@ func sharderBugs() []Mutant {
 			Edit{dir + "cleave_range.go", "errors.Join(incomplete, c.replicate(ctx))", "incomplete"}),
 		foundWithPlan(missedShards, "sharder-active-before-cleaving", "new shards are active, and therefore listed, before they have their rows", "shards/unreplicated",
 			Edit{dir + "cleave.go", "		r.Advance(broker.ShardCreated)\n", "		r.Advance(broker.ShardActive)\n"}),
-		foundWithPlan(missedShards, "sharder-leaves-tombstones", "tombstones are neither cleaved nor moved (#1928459)", "shards/lost",
+		foundWithPlan(missedShards, "sharder-leaves-tombstones", "tombstones are neither cleaved nor moved (#1928459)", "copies/removed",
 			Edit{dir + "rows.go", "[]bool{false, true}", "[]bool{false}"}),
 		short(foundWith("general", "operator=sharding mode=beyond", "sharder-drops-unmoved-rows", "misplaced rows are removed although their shard has not stored them", "copies/removed",
 			Edit{dir + "misplaced.go", "			m.unplaced += int64(len(batches[name]))\n			continue\n", "			m.unplaced += int64(len(batches[name]))\n"})),
@@ -36,7 +34,7 @@ func sharderBugs() []Mutant {
 			Edit{dir + "context.go", "	if len(old) == 0 {\n", "	if len(old) >= 0 {\n"}),
 		foundBySharding("sharder-reports-every-pass", "every shard sends its unchanged usage to the root in every pass (#1781291)", "healed shards/unreported",
 			Edit{dir + "notify.go", "	own.Reported = 1\n", ""}),
-		foundWithPlan(missedShards, "sharder-loses-policy", "shards are created in storage policy 0, so that their rows are not counted", "shards/policy",
+		foundWith("random", "sharding=on profile=calm policy=coded", "sharder-loses-policy", "shards are created in storage policy 0, so that their rows are not counted", "shards/policy",
 			Edit{dir + "cleave.go", "{strconv.Itoa(v.info.Policy)}", "{strconv.Itoa(0)}"}),
 		foundWith("general", "operator=sharding length=short mode=calm consistency=eventual features=listings policy=coded",
 			"sharder-listing-loses-policy", "the requests for the pages of shards lack the storage policy of the root (#2143220)", "model/listing",

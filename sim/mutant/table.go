@@ -47,7 +47,7 @@ func leakBugs() []Mutant {
 		}, {
 			Name:     "losers-left-open",
 			Bug:      "the responses of the replicas that X-Newest did not choose are not closed",
-			Scenario: "linearizability", Property: "no leak",
+			Scenario: "random", Options: options("profile=calm operator=none consistency=eventual features=swift"), Property: "no leak",
 			Edits: []Edit{{
 				"impl/proxy/fanout/get.go",
 				"\t\tif resp != nil && i != chosen {\n\t\t\tdiscardUnused(resp)\n\t\t}\n",
@@ -73,7 +73,7 @@ func quorumBugs() []Mutant {
 	return append(responseSelectionBugs(), Mutant{
 		Name:     "put-short-of-quorum",
 		Bug:      "a PUT succeeds with one node fewer than a quorum",
-		Scenario: "random", Property: "durability/lost",
+		Scenario: "random", Property: "copies/few",
 		Options: map[string]string{"plan": failingFsync},
 		Edits: []Edit{{
 			"impl/proxy/fanout/quorum.go",
@@ -89,8 +89,7 @@ func responseSelectionBugs() []Mutant {
 		{
 			Name:     "older-than-tombstone",
 			Bug:      "a read with X-Newest returns an object although a node has a newer tombstone (#1560574)",
-			Scenario: "random", Property: "newest/stale",
-			Options: map[string]string{"plan": missedDeletes},
+			Scenario: "backend", Options: options("subject=objects"), Property: "copies/order",
 			Edits: []Edit{
 				{"impl/proxy/fanout/selector.go", "!t.Before(h.tombstone) && (at < 0", "(at < 0"},
 				{"impl/proxy/fanout/selector.go", "	if sourceTimestamp(header).Before(h.tombstone) {\n		rare.SourceDeleted.Hit()\n		return ignore\n	}\n", ""},
@@ -98,13 +97,12 @@ func responseSelectionBugs() []Mutant {
 		}, {
 			Name:     "tombstone-not-believed",
 			Bug:      "a read treats the first tombstone as a copy that is still missing after a rebalance, and returns the deleted object",
-			Scenario: "random", Property: "no-lie/outdated",
+			Scenario: "backend", Options: options("subject=objects"), Property: "copies/order",
 			Edits: []Edit{{"impl/proxy/fanout/selector.go", "\tif h.suppress > 0 && isMiss(status) && stamp.IsZero() {\n", "\tif h.suppress > 0 && isMiss(status) {\n"}},
 		}, {
 			Name:     "handoff-404-counts",
 			Bug:      "handoffs that never had the object outvote primaries that do not respond (#1833612)",
-			Scenario: "random", Property: "no-lie/absent",
-			Options: map[string]string{"plan": silentPrimaries},
+			Scenario: "cases", Options: options("mode=beyond consistency=eventual features=swift cases=requests code=2+4"),
 			Edits: []Edit{{
 				"impl/proxy/fanout/selector.go",
 				"\tif node.Handoff && (status >= 500 || isMiss(status)) && stamp.IsZero() {\n",
@@ -121,31 +119,23 @@ func responseSelectionBugs() []Mutant {
 		}, {
 			Name:     "full-disks-not-read",
 			Bug:      "a node whose disk is full is not used for reads",
-			Scenario: "random", Property: "available/error",
-			Options: map[string]string{"plan": fullDisks},
-			Edits:   []Edit{{"impl/proxy/fanout/limiter.go", "	if method == http.MethodGet || method == http.MethodHead {\n", "	if method != http.MethodHead {\n"}},
+			Scenario: "random", Options: withPlan(fullDisks, "consistency=eventual features=swift"), Property: "disks/shunned",
+			Edits: []Edit{{"impl/proxy/fanout/limiter.go", "	if method == http.MethodGet || method == http.MethodHead {\n", "	if method != http.MethodHead {\n"}},
 		},
 	}
 }
 
-// fullDisks is a fault plan beyond the fault budget: almost nothing can be written.
-const fullDisks = `at 15s for 20s disk-full node1/d1
-at 15s for 20s disk-full node2/d1
-at 15s for 20s disk-full node3/d1
-at 15s for 20s disk-full node4/d1
-`
+// withPlan returns the options of a run with a fault plan, in which the operator has no task.
+func withPlan(plan, hints string) map[string]string {
+	all := options("operator=none " + hints)
+	all["plan"] = plan
+	return all
+}
 
-// silentPrimaries is a fault plan beyond the fault budget: for some objects no primary
-// responds, but handoffs do.
-const silentPrimaries = `at 15s for 20s net-refuse node1/object
-at 15s for 20s net-refuse node2/object
-at 15s for 20s net-refuse node3/object
-`
-
-// missedDeletes is a fault plan in which one node after another misses deletions, with no
-// replication.
-const missedDeletes = `at 4s for 10s net-refuse node1/object
-at 24s for 10s net-refuse node2/object
+// fullDisks is a fault plan beyond the fault budget: most nodes cannot write.
+const fullDisks = `at 8s for 30s disk-full node1/d1
+at 8s for 30s disk-full node2/d1
+at 8s for 30s disk-full node3/d1
 `
 
 // failingFsync is a fault plan beyond the fault budget. Within the budget a quorum of nodes
@@ -218,8 +208,7 @@ func bodyBugs() []Mutant {
 		}, {
 			Name:     "resumed-at-wrong-offset",
 			Bug:      "a download that resumes on another replica skips a byte",
-			Scenario: "random", Property: "integrity/torn",
-			Options: map[string]string{"profile": "network"},
+			Scenario: "cases", Options: options("mode=budget features=objects cases=requests"),
 			Edits: []Edit{
 				{"impl/proxy/fanout/resume.go", "	requested := r.rangesToRequest()\n", "	r.ranges[0].Start++\n	requested := r.rangesToRequest()\n"},
 			},
@@ -251,8 +240,7 @@ func lostWriteBugs() []Mutant {
 		}, {
 			Name:     "listing-row-dropped",
 			Bug:      "an object server drops an update that a container server did not accept",
-			Scenario: "random", Property: "listings/missing",
-			Options: map[string]string{"plan": isolatedNodes},
+			Scenario: "random", Options: withPlan(isolatedNodes, "consistency=eventual features=objects"), Property: "healed queues/dropped",
 			Edits: []Edit{{
 				"impl/object/update.go",
 				"\tif u.hasServer() && u.trySend(ctx) {\n",
@@ -268,16 +256,14 @@ func lifetimeBugs() []Mutant {
 		{
 			Name:     "expired-shown",
 			Bug:      "an object is served for three seconds after it has expired",
-			Scenario: "random", Property: "integrity/expired",
-			Options: map[string]string{"profile": "calm"},
+			Scenario: "cases", Options: options("features=expiry mode=budget cases=nodes"),
 			Edits: []Edit{{
 				"impl/storage/diskfile/open_cached.go", "m.DeleteAt() <= opt.Now", "m.DeleteAt()+3 <= opt.Now",
 			}},
 		}, {
 			Name:     "archived-under-one-name",
 			Bug:      "an archived version overwrites the previously archived version of the object",
-			Scenario: "random", Property: "durability/lost version",
-			Options: map[string]string{"profile": "calm"},
+			Scenario: "random", Options: options("profile=calm operator=none features=archive"), Property: "model/listing",
 			Edits: []Edit{{
 				"impl/middleware/versionedwrites/legacy/write.go",
 				"w.archivePath(archive.Prefix(w.path.Object)+at.Internal()), current,",

@@ -8,10 +8,9 @@ import (
 
 	"apus/impl/rare"
 	"apus/sim/engine"
-	"apus/sim/workload"
 )
 
-// Place is a coverage mark: a rarely executed line of code or a rare client situation.
+// Place is a coverage mark: a rarely executed line of code.
 type Place struct {
 	Name, Doc string
 	// Open reports that no seed is known to reach the mark, which is a gap in the workload or
@@ -25,9 +24,6 @@ func Places() []Place {
 	var list []Place
 	for _, p := range rare.All() {
 		list = append(list, Place{Name: p.Name, Doc: p.Doc})
-	}
-	for name, doc := range workload.Rare() {
-		list = append(list, Place{Name: name, Doc: doc})
 	}
 	open := unreached()
 	for i := range list {

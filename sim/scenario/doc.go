@@ -2,8 +2,8 @@
 // scenario boots a cluster or one storage node, runs clients while it injects
 // faults, and then checks the responses, the disks and the open resources.
 //
-// The scenarios are in the subpackages api, s3, node, repair and daemons,
-// which do not import each other. Package harness holds the fixtures that they share.
+// Most scenarios are presets of package general. The others are in the subpackages access, api, s3, node, repair and
+// daemons, which do not import each other. Package harness holds the fixtures that they share.
 //
 // Many additions need only a new row in a table:
 //
@@ -15,7 +15,7 @@
 //
 // An invalid value stops the command with exit code 2. So does a match or parts option that selects
 // nothing, except in default, mix and targeted. The flag --for sets the virtual duration of idle,
-// and of random, heal and linearizability, which accept up to 24 hours.
+// and that of a fault plan, which is at most an hour.
 //
 // # Adding a scenario
 //
@@ -24,8 +24,7 @@
 //     performed.
 //  2. Take all randomness from World.Stream(name), so that one part of a run can change without
 //     affecting the others. Use package time for waiting; it is virtual.
-//  3. Make it shrinkable. Either guard each optional step with World.Part(name), or expose a fault
-//     plan and a workload through the entry's Settle function.
+//  3. Make it shrinkable. Guard each optional step with World.Part(name).
 //  4. Add it to [Registry], with a description and its options. Add it to targeted in mix.go if
 //     make sim should run it.
 //  5. Add a planted bug (sim/mutant) that only this scenario detects.

@@ -31,12 +31,26 @@ var targeted = [Round]string{
 }
 
 // targetedScenario returns the scenario that a seed of [Targeted] runs.
-func targetedScenario(seed uint64, _ map[string]string) string { return targeted[seed%Round] }
+func targetedScenario(seed uint64, options map[string]string) string {
+	if asksForRandom(options) {
+		return Random
+	}
+	return targeted[seed%Round]
+}
+
+// randomOptions returns the options that make every seed of [Default], [Mix] and [Targeted] run [Random].
+func randomOptions() []string {
+	return []string{general.PlanOption, general.ProfileOption, general.ShardingOption}
+}
+
+func asksForRandom(options map[string]string) bool {
+	return slices.ContainsFunc(randomOptions(), func(name string) bool { _, given := options[name]; return given })
+}
 
 // mixScenario returns the scenario that a seed of [Mix] runs. Every seed runs [Targeted] if an
 // option is given that [General] does not have.
 func mixScenario(seed uint64, options map[string]string) string {
-	if seed%Stride == 0 {
+	if seed%Stride == 0 || asksForRandom(options) {
 		return targetedScenario(seed/Stride, options)
 	}
 	for name := range options {
@@ -60,9 +74,9 @@ func defaultScenario(seed uint64, options map[string]string) string {
 	switch {
 	case slices.ContainsFunc([]string{general.CaseOption, general.CasesOption, general.DeploymentOption, general.ChangeOption, general.EventsOption, general.ReplicationOption}, given):
 		return Cases
-	case seed%period == 0: // also with a plan or a script, which shrinking adds
+	case seed%period == 0:
 		return targetedScenario(seed/period, options)
-	case given("match") || slices.ContainsFunc(randomOptions(), given):
+	case given("match") || given(harness.EncryptionOption) || asksForRandom(options):
 		return mixScenario(seed, options)
 	case seed%(2*period) == 13:
 		return Long
@@ -99,7 +113,7 @@ func DefaultSeeds() (seeds []uint64) {
 func rotation(choose func(seed uint64, options map[string]string) string, doc string) *Entry {
 	chosen := func(w *engine.World) *Entry { return Registry()[choose(w.Seed, w.Options)] }
 	return &Entry{
-		Doc: doc, Options: append([]string{engine.PartsOption, "match"}, randomOptions()...),
+		Doc: doc, Options: append([]string{engine.PartsOption, "match", harness.EncryptionOption}, randomOptions()...),
 		Run: func(ctx context.Context, w *engine.World) (*engine.Report, error) { return chosen(w).Run(ctx, w) },
 		Pick: func(job engine.Job) engine.Job {
 			job.Scenario = choose(job.Seed, job.Options)
@@ -108,12 +122,6 @@ func rotation(choose func(seed uint64, options map[string]string) string, doc st
 				maps.DeleteFunc(job.Options, func(name, _ string) bool { return name != engine.PartsOption })
 			}
 			return job
-		},
-		Settle: func(w *engine.World) (map[string]string, error) {
-			if settle := chosen(w).Settle; settle != nil {
-				return settle(w)
-			}
-			return w.Options, nil
 		},
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/sim/engine"
+	"apus/sim/scenario/general"
 	"apus/sim/scenario/harness"
 )
 
@@ -17,7 +18,7 @@ func TestMixAndTargetedRunEveryScenario(t *testing.T) {
 		inMix[mixScenario(i*Stride, nil)]++
 		require.Equal(t, targeted[i], mixScenario(i*Stride, nil))
 		require.Equal(t, General, mixScenario(i*Stride+1, map[string]string{harness.EncryptionOption: "on"}))
-		require.NotEqual(t, General, mixScenario(i, map[string]string{harness.ProfileOption: "disks"}))
+		require.Equal(t, Random, mixScenario(i, map[string]string{general.ProfileOption: "disks"}))
 	}
 	require.Equal(t, inTargeted, inMix)
 	for name := range inMix {
@@ -40,7 +41,7 @@ func TestDefaultRunsMostlyCasesAndEveryScenario(t *testing.T) {
 	for seed := range uint64(Round * period) {
 		runs[defaultScenario(seed, nil)]++
 		require.Equal(t, Cases, defaultScenario(seed, map[string]string{"case": "3"}))
-		require.NotEqual(t, Cases, defaultScenario(seed, map[string]string{harness.ProfileOption: "disks"}))
+		require.Equal(t, Random, defaultScenario(seed, map[string]string{general.ProfileOption: "disks"}))
 	}
 	require.Greater(t, runs[Cases], Round*period*3/4)
 	for _, name := range append(targeted[:], Long, Access) {
@@ -54,12 +55,12 @@ func TestDefaultRunsMostlyCasesAndEveryScenario(t *testing.T) {
 
 func TestRotationKeepsOptionsFromPresetsThatRefuseThem(t *testing.T) {
 	for seed, name := range targeted {
-		job := Registry()[Targeted].Pick(engine.Job{Seed: uint64(seed), Options: map[string]string{harness.ProfileOption: "calm"}})
+		job := Registry()[Targeted].Pick(engine.Job{Seed: uint64(seed), Options: map[string]string{harness.EncryptionOption: "on"}})
 		switch name {
 		case "managed", "iam", "backend":
 			require.Empty(t, job.Options, name)
 		case "random":
-			require.Equal(t, "calm", job.Options[harness.ProfileOption])
+			require.Equal(t, "on", job.Options[harness.EncryptionOption])
 		}
 	}
 }

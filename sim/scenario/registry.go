@@ -33,6 +33,8 @@ const (
 	Cases = "cases"
 	// Long is General without the mode backend.
 	Long = "long"
+	// Random is General with a fault plan.
+	Random = "random"
 	// Access checks authorization in both APIs.
 	Access = "access"
 	// Targeted runs the other scenarios in turn.
@@ -43,13 +45,6 @@ const (
 type Entry struct {
 	Doc string // what the scenario checks, and roughly how long a run takes
 	Run engine.Scenario
-	// Settle adds to the options of a run the inputs that it would otherwise generate itself,
-	// so that another run can be given the same ones. It is nil if the scenario has no such
-	// inputs. It can be called outside a synctest bubble.
-	Settle func(*engine.World) (map[string]string, error)
-	// Ground returns the constraints on the fault plan. It is set for scenarios that generate
-	// one.
-	Ground func(*engine.World) harness.Ground
 	// Options are the names of the options that the scenario accepts.
 	Options []string
 	// Pick is set if each seed runs another scenario. It returns the job of that scenario. Call it
@@ -58,11 +53,18 @@ type Entry struct {
 
 	// strict is set for the presets of the mode backend and of a managed cluster, which refuse most options.
 	strict bool
+	// planned is set for the presets that have a fault plan or a profile.
+	planned bool
+}
+
+// IgnoresDuration reports whether the scenario is general or one of its presets, without a fault plan or a profile.
+// It then decides on its own duration.
+func (e *Entry) IgnoresDuration(options map[string]string) bool {
+	return slices.Contains(e.Options, general.VaryOption) && !e.planned && options[general.PlanOption]+options[general.ProfileOption] == ""
 }
 
 // Registry lists every scenario by name.
 func Registry() map[string]*Entry {
-	inputs := randomOptions()
 	parts := []string{engine.PartsOption}[:1:1] // the capacity of 1 makes each append copy the slice
 	all := map[string]*Entry{
 		Default:              rotation(defaultScenario, "Used by make sim: mostly cases, and some seeds of access, backend, long and targeted. Takes seconds, for some seeds minutes."),
@@ -71,9 +73,9 @@ func Registry() map[string]*Entry {
 		Targeted:             rotation(targetedScenario, "Each seed runs one of the scenarios other than general, most often random. Takes seconds, for some seeds minutes."),
 		General:              generalEntry(),
 		Cases:                preset("Small cases: a few requests to one bucket race or meet faults, the cluster is repaired, and everything is read back.", "length=small"),
-		"random":             {Doc: "Clients run a random workload during random disk, network, power and clock faults; the history and the disks are checked. Takes seconds.", Run: harness.Random, Settle: harness.RandomSpec().Settle, Ground: harness.RandomSpec().Ground, Options: inputs},
-		"linearizability":    {Doc: "Without faults, reads and writes of each object are linearizable. Takes seconds.", Run: harness.Register, Settle: harness.RegisterSpec().Settle, Options: inputs},
-		"heal":               {Doc: "A cluster repairs itself after losing disks, nodes and data in one zone after another. Takes minutes.", Run: harness.Heal, Settle: harness.HealSpec().Settle, Ground: harness.HealSpec().Ground, Options: inputs},
+		Random:               preset("Clients and daemons work during a fault plan with disk, network, power and clock faults.", "length=short profile=swarm operator=none,none,none,sharding,rotation,relink,keystone"),
+		"linearizability":    preset("Without faults, concurrent requests to a strong policy are linearizable.", "length=short profile=calm consistency=strong operator=none"),
+		"heal":               preset("After a fault plan, the cluster loses a disk, has its data corrupted or gets new rings while clients work, and repairs itself.", "length=full profile=swarm operator=disk,disk,ring"),
 		"aborted-downloads":  {Doc: "Aborted downloads of large objects leak no connections, files or goroutines. Takes seconds.", Run: api.AbortedDownloads, Options: parts},
 		"crash-points":       {Doc: "A storage node recovers from a power cut before, and a failure of, each disk operation of a fixed script. Takes seconds.", Run: node.Boundary, Options: append(parts, "redo_log")},
 		"conditional-writes": preset("Under faults, conditional writes succeed only if their condition holds. \"go test ./sim/scenario/s3 -run TestConditionalWrites\" lets many compete.", "mode=budget features=conditions"),
@@ -134,8 +136,8 @@ func complete(all map[string]*Entry) map[string]*Entry {
 // withOptionChecks wraps a scenario so that it first checks the shared options, and the option match if that holds globs.
 func withOptionChecks(run engine.Scenario, globs bool) engine.Scenario {
 	return func(ctx context.Context, w *engine.World) (*engine.Report, error) {
-		if err := harness.CheckOptions(w); err != nil {
-			return nil, err
+		if err := harness.CheckEncryptionOptions(w); err != nil {
+			return nil, engine.Usage(err)
 		}
 		for glob := range strings.SplitSeq(w.Options["match"], ",") {
 			if _, err := path.Match(glob, ""); globs && err != nil {
@@ -150,18 +152,10 @@ func generalEntry() *Entry {
 	return &Entry{
 		Doc: "Clients of both APIs mix features on a few keys while sub-requests, nodes and proxies fail; a reference model checks every response. Two thirds of the seeds send single copies to the storage servers instead. Takes seconds.",
 		Run: general.Run, Options: []string{
-			engine.PartsOption, general.FeaturesOption, general.ModeOption, general.OperatorOption, general.ConsistencyOption, general.PolicyOption, general.CodeOption,
+			engine.PartsOption, general.PlanOption, general.ProfileOption, general.ShardingOption, general.FeaturesOption, general.ModeOption, general.OperatorOption, general.ConsistencyOption, general.PolicyOption, general.CodeOption,
 			general.OutagesOption, general.HealthOption, general.FuzzOption, general.S3ACLOption, general.ReadOnlyOption, general.MistakesOption, general.LengthOption, general.CasesOption, general.CaseOption, general.VaryOption, harness.EncryptionOption,
 			general.DeploymentOption, general.ChangeOption, general.EventsOption, general.ReplicationOption, backend.SubjectOption, backend.RingsOption, backend.FaultsOption,
 		},
-	}
-}
-
-// randomOptions returns the options of the scenarios that have a fault plan and a workload.
-func randomOptions() []string {
-	return []string{
-		harness.PlanOption, harness.ScriptOption, harness.ProfileOption, harness.DrawOption,
-		harness.KeystoneOption, harness.EncryptionOption, harness.RotationOption, harness.RelinkOption, harness.ShardingOption,
 	}
 }
 
@@ -170,6 +164,7 @@ func preset(doc, defaults string) *Entry {
 	e := generalEntry()
 	e.Doc = doc + " A preset of general: " + defaults + "."
 	e.strict = slices.ContainsFunc([]string{"mode=backend", "subject=", "rings=", "deployment=managed", "cases=iam"}, func(s string) bool { return strings.Contains(defaults, s) })
+	e.planned = strings.Contains(defaults, general.ProfileOption+"=")
 	e.Run = func(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		given, options := w.Options, map[string]string{}
 		for pair := range strings.FieldsSeq(defaults) {

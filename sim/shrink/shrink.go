@@ -1,14 +1,8 @@
-// Package shrink minimizes a failing run: it tries fewer and shorter faults, fewer clients and
-// steps, and smaller objects, as long as the run still fails. It does not know how a case is
-// run. A [Predicate] does that, usually in a worker process, and reports whether the failure
-// is the same.
+// Package shrink minimizes a failing run. A run consists of parts, such as requests and faults, which are known only by
+// name (engine.World.Part). The search leaves out as many as it can while the run still fails. It does not know how a
+// case is run. A [Predicate] does that, usually in a worker process, and reports whether the failure is the same.
 //
-// The method is delta debugging, applied in turn to entire clients, single steps and the
-// events of the plan, and then to times and sizes, until nothing more can be removed. Large
-// cuts are tried first. Values and random streams are named after client and step numbers,
-// which are stable under removal, and the pauses before removed steps are kept, so removing a
-// step does not otherwise change the case. A run that has neither a plan nor a script consists
-// of parts, which are known only by name (engine.World.Part).
+// The method is delta debugging: it tries to remove large groups of parts first, and then ever smaller ones.
 //
 // Several candidates may run in parallel. The first failing one in search order is taken, so
 // the result does not depend on the number of workers.
@@ -18,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 )
 
@@ -58,7 +53,7 @@ func Minimise(ctx context.Context, c Case, fails Predicate, opt Options) (Result
 	if opt.Runs == 0 {
 		opt.Runs = 500
 	}
-	s := &search{ctx: ctx, predicate: fails, opt: opt, best: c.clone(), seen: map[string]bool{}, passed: map[string]bool{}}
+	s := &search{ctx: ctx, predicate: fails, opt: opt, best: c, seen: map[string]bool{}, passed: map[string]bool{}}
 	if !opt.Fails && s.firstFailing([]Case{c}) < 0 {
 		return s.result(), errors.Join(s.err, ErrPasses)
 	}
@@ -67,11 +62,7 @@ func Minimise(ctx context.Context, c Case, fails Predicate, opt Options) (Result
 	}
 	for !s.stopped() {
 		before := s.best.Key()
-		if s.best.Script == nil {
-			s.reduceParts()
-		} else {
-			s.reduceScript()
-		}
+		s.reduce()
 		if s.best.Key() == before {
 			s.complete = !s.stopped()
 			break
@@ -141,7 +132,7 @@ func (s *search) firstFailing(candidates []Case) int {
 		}
 		s.seen[t.key] = true
 		if t.fails {
-			s.best = t.clone()
+			s.best = t.Case
 			s.notify(s.opt.Smaller, t)
 		}
 		if s.opt.Tried != nil && s.err == nil {
@@ -210,19 +201,19 @@ func (t *trial) finished() bool {
 	}
 }
 
-// reduce tries to remove items: all of them, then halves, then ever smaller chunks down to
-// single items. with builds the case that has only the given items. reduce returns the items
-// that remain.
-func reduce[T any](s *search, items []T, with func(keep []T) Case) []T {
-	if len(items) == 0 {
-		return nil
+// reduce tries to remove parts: all of them, then halves, then ever smaller chunks down to single parts.
+func (s *search) reduce() {
+	parts := s.best.Parts
+	with := func(keep []string) Case { return Case{Seed: s.best.Seed, Parts: keep} }
+	if len(parts) == 0 {
+		return
 	}
-	size := (len(items) + 1) / 2
+	size := (len(parts) + 1) / 2
 	candidates := []Case{with(nil)}
 	for from := 0; ; {
-		var rests [][]T
-		for at := from; at < len(items); at += size {
-			rest := append(append([]T(nil), items[:at]...), items[min(at+size, len(items)):]...)
+		var rests [][]string
+		for at := from; at < len(parts); at += size {
+			rest := slices.Concat(parts[:at], parts[min(at+size, len(parts)):])
 			rests = append(rests, rest)
 			candidates = append(candidates, with(rest))
 		}
@@ -231,17 +222,17 @@ func reduce[T any](s *search, items []T, with func(keep []T) Case) []T {
 		candidates = nil
 		switch {
 		case found >= 0 && found < all:
-			return nil
+			return
 		case found >= 0:
-			items, from = rests[found-all], from+(found-all)*size
+			parts, from = rests[found-all], from+(found-all)*size
 		case size == 1:
-			return items
+			return
 		default:
 			size, from = (size+1)/2, 0
 		}
-		if len(items) == 0 {
-			return nil
+		if len(parts) == 0 {
+			return
 		}
-		size = min(size, (len(items)+1)/2)
+		size = min(size, (len(parts)+1)/2)
 	}
 }

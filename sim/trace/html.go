@@ -27,7 +27,6 @@ type pageData struct {
 	Reasons       []Reason // the first ones
 	Others        []Reason
 	More          int // number of reasons omitted
-	Pictures      []Picture
 }
 
 // Limits on the content of a page, so that a browser loads it quickly.
@@ -96,7 +95,7 @@ func HTML(w io.Writer, in Input) error {
 
 func newPage(in Input) *pageData {
 	lanes, end := layout(in)
-	d := &pageData{Title: in.Title, Replay: in.Replay, End: end, Reasons: Reasons(in), Pictures: in.Pictures}
+	d := &pageData{Title: in.Title, Replay: in.Replay, End: end, Reasons: Reasons(in)}
 	d.Left = pruneBars(lanes, d.Reasons)
 	words, texts := stringTable{list: []string{}}, stringTable{}
 	d.Lanes = []pageLane{}

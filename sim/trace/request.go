@@ -10,7 +10,7 @@ import (
 	"apus/sim/model"
 )
 
-// request is a client request from either kind of history.
+// request is a client request, from Input.Requests or Input.NodeHistory.
 type request struct {
 	bar
 	client int
@@ -20,13 +20,6 @@ type request struct {
 // requestsOf returns the requests of the run's history, in the order of their numbers.
 func requestsOf(in Input) []request {
 	var out []request
-	if in.History != nil {
-		for _, o := range in.History.Ops {
-			out = append(out, request{client: o.Client, path: o.Path().String(),
-				At: o.Start, End: o.End, Class: Class(o.Outcome), Label: label(string(o.Kind), o.Resp.Status),
-				Text: o.String(), Txn: o.Resp.TxnID, Op: o.ID})
-		}
-	}
 	if in.NodeHistory != nil {
 		for _, o := range in.NodeHistory.Ops {
 			out = append(out, request{client: o.Client, path: string(o.Name),
@@ -40,7 +33,7 @@ func requestsOf(in Input) []request {
 	return out
 }
 
-// Request is a client request of a scenario that has neither kind of history.
+// Request is a client request to a proxy.
 type Request struct {
 	Client     int           `json:"client"`
 	Path       string        `json:"path"` // as violations name it

@@ -2,8 +2,7 @@
 // self-contained HTML page ([HTML]) and as Chrome trace JSON for Perfetto ([Chrome]). Each
 // machine and each client is a lane over virtual time. The lanes show client requests, the
 // resulting backend requests (with their transaction IDs), disk operations, log lines, faults
-// and violations. If porcupine found a history not linearizable, its visualization is embedded
-// in the page.
+// and violations.
 package trace
 
 import (
@@ -20,16 +19,14 @@ import (
 )
 
 // Input holds the data of a run. All times are virtual and share one origin. Any field may be
-// empty, and at most one of the two histories is set.
+// empty, and at most one of NodeHistory and Requests is set.
 type Input struct {
 	Title       string
 	Replay      string // the command that replays the run
 	EventLog    *EventLog
-	History     *model.History
 	NodeHistory *model.NodeHistory
 	Requests    []Request
 	Violations  []engine.Violation
-	Pictures    []Picture
 }
 
 // Event is something that happened on a machine.

@@ -3,7 +3,6 @@ package trace
 import (
 	"bytes"
 	"encoding/json"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 
 	"apus/faults/plan"
 	"apus/impl/swift"
-	"apus/sim/check"
 	"apus/sim/engine"
 	"apus/sim/model"
 )
@@ -29,35 +27,16 @@ func sample(t *testing.T) Input {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := model.NewValue(7, 100)
-	h := &model.History{Values: map[model.ValueID]model.Value{7: v}, Facts: model.Facts{FaultFree: true}}
-	add := func(client int, kind model.Kind, from, to time.Duration, status int) *model.Op {
-		o := &model.Op{Client: client, Kind: kind, Account: "a", Container: "c", Object: hostile, Start: from, End: to}
-		o.Resp.Status, o.Resp.Header = status, http.Header{}
-		o.Req.Newest = true
-		o.Outcome = model.OutcomeOf(o, 1)
-		h.Ops = append(h.Ops, o)
-		return o
-	}
-	put := add(0, model.ObjectPut, time.Second, 2*time.Second, 201)
-	put.Req.Value = 7
-	put.Resp.Header.Set("Etag", v.ETag)
-	add(1, model.ObjectGet, 3*time.Second, 4*time.Second, 404)
-	add(0, model.ObjectPut, 3*time.Second, 6*time.Second, 0).Req.Value = 8
-	h.Sort()
-	verdict, pictures := check.Linearizable(h, check.DefaultLimits())
-	if len(pictures) != 1 {
-		t.Fatalf("%+v", verdict)
-	}
-	rendered, err := RenderPicture(pictures[0], p)
-	if err != nil {
-		t.Fatal(err)
+	requests := []Request{
+		{Client: 0, Kind: "put", Status: 201, Start: time.Second, End: 2 * time.Second, Text: "PUT " + hostile},
+		{Client: 1, Kind: "get", Status: 404, Start: 3 * time.Second, End: 4 * time.Second, Text: "GET " + hostile},
+		{Client: 0, Kind: "put", Indefinite: true, Start: 3 * time.Second, End: 6 * time.Second, Text: "PUT " + hostile},
 	}
 	return Input{
-		Title: "scenario mix, seed 42", Replay: "apus-sim replay 42", History: h, Pictures: []Picture{rendered}, EventLog: sampleLog(t, p),
+		Title: "scenario mix, seed 42", Replay: "apus-sim replay 42", Requests: requests, EventLog: sampleLog(t, p),
 		Violations: []engine.Violation{
-			{Check: "linearizable/order", Message: "no order", Ops: verdict.Violations[0].Ops, At: 4 * time.Second},
-			{Check: "durability/lost", Message: "it is gone", Path: "/a/c/o"},
+			{Check: "strong/linearizable", Message: "no order", Ops: []int{1}, At: 4 * time.Second},
+			{Check: "copies/lost", Message: "it is gone", Path: "/a/c/o"},
 		},
 	}
 }
@@ -100,7 +79,7 @@ func TestReasons(t *testing.T) {
 	if len(why) != 2 || len(why[0].Proof) != 1 || why[0].At != 4*time.Second || !strings.Contains(why[0].Settled, "client 1") {
 		t.Errorf("an order that is impossible: %+v", why[0])
 	}
-	if lost := why[1]; lost.At != 4500*time.Millisecond || !strings.Contains(lost.Settled, "object-replicator#1 removed the last copy") || !strings.Contains(lost.Words, "has lost it") {
+	if lost := why[1]; lost.At != 4500*time.Millisecond || !strings.Contains(lost.Settled, "object-replicator#1 removed the last copy") || !strings.Contains(lost.Words, "no longer has") {
 		t.Errorf("a lost object: %+v", lost)
 	}
 	in.Violations = []engine.Violation{{Check: "no leak", Path: "proxy1/proxy-server#1", At: 1200 * time.Millisecond}, {Check: "crash", Message: "panic"}}
@@ -120,7 +99,7 @@ func TestReasons(t *testing.T) {
 
 func TestExplainCheck(t *testing.T) {
 	for check, want := range map[string]string{
-		"integrity/torn": checkDescriptions["integrity"], "healed copies/missing": checkDescriptions["healed"], "suffix hashes/stale": checkDescriptions["suffix hashes"], "x/y": "A checked property was violated.",
+		"model/status": checkDescriptions["model"], "healed copies/missing": checkDescriptions["healed"], "suffix hashes/stale": checkDescriptions["suffix hashes"], "x/y": "A checked property was violated.",
 	} {
 		if got := explainCheck(check); got != want {
 			t.Errorf("%s: %q", check, got)
@@ -163,13 +142,13 @@ func TestHTML(t *testing.T) {
 	page := b.String()
 	for _, want := range []string{
 		"apus-sim replay 42", "partition node1", "fired 3 times", "client 1", "node2", "power cut", "Why it fails",
-		"linearizable/order", "durability/lost", "srcdoc", "PUT 201", txn, "cannot sync", "listening", "no answer",
+		"strong/linearizable", "copies/lost", "PUT 201", txn, "cannot sync", "listening", "no answer",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page does not contain %q", want)
 		}
 	}
-	if got := texts(t, page); !slices.Contains(got, in.History.Ops[0].String()) {
+	if got := texts(t, page); !slices.Contains(got, in.Requests[0].Text) {
 		t.Errorf("the page has a different text for a request: %q", got)
 	}
 	if strings.Contains(page, "ZgotmplZ") {
@@ -263,7 +242,7 @@ func TestChrome(t *testing.T) {
 			lanes[e.Args["name"].(string)] = true
 		}
 	}
-	if count["X fault"] != 2 || count["i event"] != 2 || count["X served"] != 1 || count["X asked"] != 1 || count["i disk"] != 2 || count["i trouble"] != 1 || count["i log"] != 1 || count["X ok"] != 2 || count["X unknown"] != 1 || count["i violation"] != 2 {
+	if count["X fault"] != 2 || count["i event"] != 2 || count["X served"] != 1 || count["X asked"] != 1 || count["i disk"] != 2 || count["i trouble"] != 1 || count["i log"] != 1 || count["X ok"] != 1 || count["X failed"] != 1 || count["X unknown"] != 1 || count["i violation"] != 2 {
 		t.Errorf("events: %v", count)
 	}
 	for _, name := range []string{"proxy1", "node1", "node2", "client 0", "client 1", "violations"} {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"apus/impl/daemon"
@@ -76,6 +77,8 @@ func (rd *round) pauseDownloads(it *item) error {
 		case rd.failed(), it.corrupt && !rd.verifiesReads:
 		case complete && string(body) != want.body:
 			rd.violate("model/content", it, "a download has ended without an error, but does not have the content of the %v", want)
+		case resp.StatusCode == http.StatusOK && !it.corrupt && !strings.HasPrefix(want.body, string(body)):
+			rd.violate("model/content", it, "a download has broken off, and what it has delivered is not the beginning of the %v", want)
 		case !complete && spared && !it.corrupt:
 			rd.violate("model/unavailable", it, "a download has failed, although enough nodes have had the %v", want)
 		}

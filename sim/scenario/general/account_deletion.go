@@ -13,6 +13,9 @@ import (
 	"apus/sim/scenario/harness"
 )
 
+// deletedAccount is the account that the operator deletes.
+const deletedAccount = "AUTH_doomed"
+
 // accountDeletion fills another account and deletes it. Its contents must be gone after the repair.
 type accountDeletion struct {
 	idle
@@ -37,7 +40,7 @@ func (t *accountDeletion) begin(ctx context.Context, _ *phase) error {
 		return err
 	}
 	t.admin, t.late = &admins[0], &admins[1]
-	t.admin.Account, t.late.Account = "/v1/"+harness.DeletedAccount, "/v1/"+harness.DeletedAccount
+	t.admin.Account, t.late.Account = "/v1/"+deletedAccount, "/v1/"+deletedAccount
 	for i, name := range []string{"/plain", "/versioned"} {
 		_, err = t.admin.Expect(ctx, http.StatusCreated, http.MethodPut, name, "", harness.Header{"X-Versions-Enabled": strconv.FormatBool(i > 0)})
 		for n := 0; n < 5 && err == nil; n++ {
@@ -46,7 +49,7 @@ func (t *accountDeletion) begin(ctx context.Context, _ *phase) error {
 		if err != nil {
 			return err
 		}
-		t.objects = append(t.objects, swift.Path{Account: harness.DeletedAccount, Container: name[1:], Object: "object1"})
+		t.objects = append(t.objects, swift.Path{Account: deletedAccount, Container: name[1:], Object: "object1"})
 	}
 	return nil
 }
@@ -58,7 +61,7 @@ func (t *accountDeletion) overlap(ctx context.Context, p *phase, turn int) {
 		begun, noisy := t.world.Now(), t.scheduler.Noisy()
 		status, _, _ := t.admin.Do(ctx, http.MethodDelete, "", "", nil) // the repair must complete a deletion that any replica has
 		if status >= 500 && !noisy && t.outages.only(lowSpace, begun) {
-			t.violate("model/unavailable", harness.DeletedAccount, "the deletion of an account gets %d, although the disks are only short of space", status)
+			t.violate("model/unavailable", deletedAccount, "the deletion of an account gets %d, although the disks are only short of space", status)
 		}
 		t.deleted = t.deleted || status == http.StatusNoContent && !noisy && t.oneNodeKilled(begun)
 		_, _, _ = t.late.Do(ctx, http.MethodPut, fmt.Sprint("/plain/late", turn), "content", nil) // a proxy may still accept it

@@ -95,6 +95,10 @@ func (r *run) addNamedBucket(name, stream string, features []*feature) *bucket {
 		Bucket: r.endpoint.Bucket(name, policy.Name), run: r, generator: g,
 		checker: reference.NewChecker(cfg), registers: newRegisters(g), numbers: map[*reference.Record]int{}, repeatsWrites: r.operator != nil,
 	}
+	if b.unchecked = r.clocksTooWrong; b.unchecked {
+		b.registers = nil
+		r.world.Mark("not checked: the clock of a proxy is too wrong")
+	}
 	b.note("storage policy %s, strong consistency = %t, immutable_parts = %t, s3_acl = %t, features %s", policy.Name, cfg.Strong, cfg.ImmutableParts, cfg.S3ACL, featureNames(features))
 	r.mu.Lock()
 	defer r.mu.Unlock()

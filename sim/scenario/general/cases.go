@@ -58,7 +58,7 @@ func caseStream(n int) string { return fmt.Sprint("case ", n) }
 // readCaseOptions plans the cases. Those with faults come first, because every bucket makes later repairs slower.
 func (r *run) readCaseOptions() (err error) {
 	w, s := r.world, &r.cases
-	for _, name := range []string{OperatorOption, OutagesOption} {
+	for _, name := range []string{OperatorOption, ShardingOption, OutagesOption} {
 		if value, given := w.Options[name]; given && value != "none" {
 			return fmt.Errorf("the option %s does not apply to small cases or to the mode %s; remove it", name, exhaustive)
 		}

@@ -99,7 +99,7 @@ func (r *run) manualConfig() cluster.Config {
 		cfg.Disk.Latency = harness.SSDLatency
 	}
 	r.blockChecksums = true
-	if w.Stratified("small attributes", 6) == 0 { // like ext4, but so tight that ordinary metadata is affected
+	if w.Stratified("small attributes", 6) == 0 && !r.plan.destroysData() { // like ext4, but so tight that ordinary metadata is affected
 		cfg.Disk.XattrLimit = 150 + rng.IntN(300)
 		r.blockChecksums = false
 	}
@@ -140,6 +140,9 @@ func (r *run) tune(l *layout.Cluster) {
 	}
 	if n <= 1 && r.rotSpreads && !corrupts { // a daemon that reads a corrupt copy must notice that itself
 		l.Object = append(l.Object, "etag_validate_pct = 0")
+	}
+	if r.plan.destroysData() { // the clients do not wait for the auditors
+		l.Object = slices.DeleteFunc(l.Object, func(line string) bool { return line == harness.NoBlockChecksums || line == "etag_validate_pct = 0" })
 	}
 	r.blockChecksums = r.blockChecksums && !slices.Contains(l.Object, harness.NoBlockChecksums)
 	l.Default = append(l.Default, "shunt_inbound_x_timestamp = no") // for container sync without realms
@@ -260,4 +263,9 @@ func (c steppedClock) Now() time.Time {
 
 // memcacheds returns the number of memcached servers. Without one, the proxies cache nothing.
 // Every request then takes three times as many sub-requests, so few runs go without.
-func (r *run) memcacheds() int { return min(1, r.world.Stream("memcached").IntN(6)) }
+func (r *run) memcacheds() int {
+	if r.plan != nil && r.mode != calm { // a proxy that cannot reach the server leaves old settings in it
+		return 0
+	}
+	return min(1, r.world.Stream("memcached").IntN(6))
+}

@@ -17,7 +17,11 @@ import (
 // daemons returns the daemons that repair the cluster, in an order in which each helps the next.
 // The counts in an account's rows have no timestamp, so a stale replica must not be merged last.
 func (r *run) daemons() []daemon.Kind {
-	kinds := append(r.task.daemons(), r.objectRepairers()...)
+	kinds := r.task.daemons()
+	if r.plan.destroysData() {
+		kinds = append(kinds, auditors...)
+	}
+	kinds = append(kinds, r.objectRepairers()...)
 	kinds = append(kinds, daemon.ContainerReplicator, daemon.ObjectUpdater, daemon.ContainerReconciler, daemon.ObjectExpirer)
 	if r.uses(mirror) {
 		kinds = append(kinds, daemon.ContainerSync)

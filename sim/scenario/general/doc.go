@@ -11,6 +11,7 @@
 //     On a managed cluster (managed.go), cases follow each other for as long as the operator of package managed changes it.
 //   - Long runs (phase.go). A few buckets meet faults for days, while daemons make passes and the operator has a task such
 //     as sharding. After each phase the faults end, the cluster must converge, and clients read everything back.
+//     The first phase can follow a fault plan (planned.go), whose faults begin and end at fixed times.
 //   - Package backend, which two thirds of the seeds run unless an option says otherwise.
 //
 // # Options
@@ -30,7 +31,9 @@
 //     replace, lock-out, neglect and broken-disk (left to self-repair), maintenance, grow (from one disk),
 //     power, power-neglect (both at once), recover, restore, add-policy or set.
 //   - operator, in long runs: none, disk, ring, sharding, rotation, relink, policy, account,
-//     keystone, or voters.
+//     keystone, or voters. From several tasks, separated by commas, the seed draws one.
+//   - sharding, in long runs: on makes sharding the task, and off rules it out.
+//   - plan, profile, in long runs: the text of a fault plan, or the profile from which the seed draws one. See below.
 //   - outages, in long runs: nodes, absence (one long outage), blackouts (of all nodes), or space
 //     (full disks).
 //   - health, mistakes, fuzz, s3_acl, encryption, read_only: on or off.
@@ -43,6 +46,21 @@
 //   - subject, in the mode backend: objects, fragments, updates, rows, containers, shards,
 //     misplaced, sync, or synced-shards.
 //   - rings, in the mode backend: same, changed, conflicting, or increased.
+//
+// # Fault plans
+//
+// With a plan or a profile, the clients of four buckets work for 40 seconds, for the duration of the flag --for, or until
+// the plan ends. Some of them disconnect in the middle of a request, unless the profile is calm. Every five seconds, one
+// kind of daemon makes a pass on all nodes. A short run also has the operator's task, and then ends with the repair.
+//
+// The plan's times count from the start of those clients. Its machines are node1 to node4, each with the device d1 and the
+// processes account, container and object, and proxy1, proxy2 and client1. Some seeds have more nodes, and
+// policy=coded ensures node5. operator=keystone adds the outside service keystone and in half of the seeds broker, and
+// encryption=kms_keymaster adds keyserver.
+//
+// A plan may exceed the fault budget. Requests may then fail, but not get a wrong response. A plan may destroy
+// data on only one disk. One that moves the clock of a proxy gets strong policies, and one that loses data silently gets
+// eventually consistent ones.
 //
 // # The managed cluster
 //
@@ -93,7 +111,7 @@
 //   - disks/awaited: Reads, or writes in a strong policy, keep waiting for one slow disk.
 //   - disks/quarantined, disks/unreported: A disk that fails all reads of data has quarantined an object, or apus health
 //     does not report it as out of service.
-//   - disks/shunned: A disk that was slow or unreadable is not used again after it has recovered.
+//   - disks/shunned: A disk that was slow or unreadable is not used again after it has recovered, or a GET skips a full one.
 //   - model/garbage: Parts remain that belong to no open upload and no version.
 //   - tools/noncurrent: A listing calls a version or a delete marker noncurrent that no write can have replaced.
 //   - tools/lost: A key at rest does not show its last write. Deleting noncurrent versions or the bucket is no excuse.
@@ -155,7 +173,8 @@
 //     order unless the key's timestamp has changed between them.
 //   - events/delayed: A working target waits more than a minute in a healthy cluster, also if one proxy cannot reach it. Or it
 //     waits more than 15 seconds although only its response to another event is missing, or a queue is not empty in the end.
-//   - managed/…, iam/…, replication/…: See the packages managed, iam and replication.
+//   - managed/…, iam/…, replication/…, access/…: See the packages managed, iam, replication and credentials.
+//   - healed …, shards/…, suffix hashes/… and other checks of the disks: See package check.
 //   - no leak/unread: A pooled connection has an unread response.
 //
 // # What is not checked
@@ -223,7 +242,10 @@
 //     has overwritten it while versioning was suspended, or a write that was not acknowledged and has been replaced in turn.
 //   - No run uses rsync, nested manifests, or bucket policies with conditions on tags, locks,
 //     listings or preconditions.
-//   - Wrong clocks in eventually consistent policies, and Keystone during faults of nodes, are left
-//     to the scenarios random and heal. Object ownership, quotas, Swift's forms, static websites
-//     and archive extraction have only scripted checks of their results.
+//   - No response is checked if a fault plan puts a proxy's clock off by more than three seconds, or in an eventually
+//     consistent policy at all. The proxies have no cache during a plan with faults.
+//   - While a plan impairs a proxy, the client or Keystone, any request may fail, also at the other proxy.
+//   - Clients use Keystone's tokens only while no node has a fault.
+//   - Object ownership, quotas, Swift's forms, static websites and archive extraction have only scripted checks of
+//     their results.
 package general

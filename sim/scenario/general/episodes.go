@@ -2,6 +2,7 @@ package general
 
 import (
 	"slices"
+	"time"
 
 	"apus/impl/daemon"
 	"apus/sim/message"
@@ -100,6 +101,8 @@ func (g *generator) readsAfter(r round, faults []message.Fault) (rounds []round)
 		return nil
 	case len(writes) > 1:
 		return g.readAfterRace(writes)
+	case writes[0].ExpiresAfter == shortExpiry && g.oneIn(2):
+		return g.readsAroundExpiry(writes[0].Key)
 	case g.deservesReads(writes[0].Op):
 		return g.reads(writes[0].Key, faults)
 	}
@@ -125,6 +128,17 @@ func (g *generator) readsAfter(r round, faults []message.Fault) (rounds []round)
 		if rounds = append(rounds, round{read}); len(faults) == 0 {
 			op = g.observe(writes[0].Op)
 		}
+	}
+	return rounds
+}
+
+// readsAroundExpiry draws reads of an object that has just got shortExpiry, from shortly before it expires until some seconds after.
+func (g *generator) readsAroundExpiry(key string) (rounds []round) {
+	wait := shortExpiry - time.Duration(g.rng.Int64N(int64(2*time.Second)))
+	for range 5 {
+		read := g.number(ref.Op{Kind: pick(g.rng, ref.Get, ref.Head), Swift: true, Key: key})
+		read.wait, wait = wait, 800*time.Millisecond
+		rounds = append(rounds, round{read})
 	}
 	return rounds
 }

@@ -49,9 +49,12 @@ type run struct {
 	deployment   string
 	mode         string
 	consistency  string
-	short, small bool    // see LengthOption
-	cases        caseSet // if small
-	outageKind   string  // empty if each phase draws its own
+	short, small bool       // see LengthOption
+	cases        caseSet    // if small
+	outageKind   string     // empty if each phase draws its own
+	plan         *faultPlan // nil unless the first phase has a fault plan
+	// clocksTooWrong reports that the plan gives a proxy a clock with which the policies promise nothing.
+	clocksTooWrong bool
 	// lostVoter reports that a device may have stopped voting, which leaves no room for another fault.
 	lostVoter     atomic.Bool
 	features      []*feature // nil if each bucket draws its own
@@ -109,6 +112,7 @@ type run struct {
 	mu       sync.Mutex // guards the following
 	report   *engine.Report
 	requests []trace.Request
+	passes   []*runningPass
 	// newMetadata holds what the first requests of new accounts have set.
 	newMetadata []metadataItem
 	// tempFilesAtKills holds the temporary files that existed when a daemon was killed, which cannot remove its own.
@@ -139,6 +143,11 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	var err error
 	if r.cluster, err = cluster.New(w, r.clusterConfig()); err != nil {
 		return nil, err
+	}
+	if r.plan != nil {
+		if err := r.settlePlan(); err != nil {
+			return nil, errors.Join(err, r.cluster.Stop())
+		}
 	}
 	switch err = r.start(ctx); {
 	case err != nil, r.failed():
@@ -213,13 +222,19 @@ func (r *run) runFull(ctx context.Context) (err error) {
 	return err
 }
 
-// runShort runs only the last phase, which has both the faults and the operator's task, on one bucket.
-func (r *run) runShort(ctx context.Context) error {
-	r.addBucket("script 0")
+// runShort runs only the last phase, which has both the faults and the operator's task. Without a fault plan, it has one bucket.
+func (r *run) runShort(ctx context.Context) (err error) {
 	r.phasesEnded = phases - 1
-	p := r.drawPhase(phases)
-	p.age, p.first = 0, true
-	if err := r.runPhase(ctx, p); err != nil {
+	if r.plan != nil {
+		r.addBuckets()
+		err = r.runPlannedPhase(ctx, phases)
+	} else {
+		r.addBucket("script 0")
+		p := r.drawPhase(phases)
+		p.age, p.first = 0, true
+		err = r.runPhase(ctx, p)
+	}
+	if err != nil {
 		return err
 	}
 	time.Sleep(2 * suppressionTime)
@@ -275,13 +290,23 @@ func (r *run) start(ctx context.Context) error {
 	return err
 }
 
-// sample runs a different script on each bucket.
-func (r *run) sample(ctx context.Context) error {
+// addBuckets adds the buckets of a long run.
+func (r *run) addBuckets() {
 	for i := range r.task.buckets() {
 		r.addBucket(fmt.Sprint("script ", i))
 	}
+}
+
+// sample runs a different script on each bucket.
+func (r *run) sample(ctx context.Context) (err error) {
+	r.addBuckets()
 	for n := 1; n <= phases && !r.failed(); n++ {
-		if err := r.runPhase(ctx, r.drawPhase(n)); err != nil {
+		if n == 1 && r.plan != nil {
+			err = r.runPlannedPhase(ctx, n)
+		} else {
+			err = r.runPhase(ctx, r.drawPhase(n))
+		}
+		if err != nil {
 			return err
 		}
 	}

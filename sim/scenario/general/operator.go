@@ -10,6 +10,7 @@ import (
 	"apus/impl/daemon"
 	"apus/sim/cluster"
 	"apus/sim/reference"
+	"apus/sim/scenario/credentials"
 	"apus/sim/scenario/harness"
 )
 
@@ -68,12 +69,39 @@ func (t idle) loseReplica(ctx context.Context, p *phase, e plan.Event) (applied 
 	if !t.part(p, "the operator's task: %v", e) {
 		return false, nil
 	}
-	t.replicas.suspend()()
-	t.lostVoter.Store(true)
-	for _, b := range t.run.buckets {
+	t.noteLostReplica()
+	return true, t.outages.apply(ctx, outage{Event: e, to: -1, health: reference.Impaired})
+}
+
+// noteLostReplica tells the checks that one replica of anything may be missing until the repair.
+func (r *run) noteLostReplica() {
+	r.replicas.suspend()()
+	r.lostVoter.Store(true)
+	for _, b := range r.buckets {
 		b.checker.Emptied()
 	}
-	return true, t.outages.apply(ctx, outage{Event: e, to: -1, health: reference.Impaired})
+}
+
+// addRestingObjects gives each bucket two objects that no client changes later, so that the task must convert them. One
+// gets new metadata.
+func (r *run) addRestingObjects(ctx context.Context) {
+	for _, b := range r.buckets {
+		g := b.generator
+		if b.unchecked || g.has(bucketOperations) { // that feature needs an empty bucket
+			continue
+		}
+		for _, rd := range g.drainQueue() {
+			b.play(ctx, b.enabled(rd))
+		}
+		for n := range 2 {
+			key := singleUseKey(len(g.singleUse))
+			g.singleUse = append(g.singleUse, key)
+			b.send(ctx, g.validPut(key))
+			if n == 0 && g.has(swiftAPI) && g.permitsSwift() {
+				b.send(ctx, reference.Op{Kind: reference.Post, Swift: true, Key: key})
+			}
+		}
+	}
 }
 
 // diskLoss replaces a disk by an empty one, or has the auditors find corruption on it.
@@ -171,6 +199,7 @@ func (*rotation) favours() []string { return []string{swiftAPI, conditions} }
 func (t *rotation) configure(c cluster.Config) cluster.Config { return harness.Encrypt(t.world, c) }
 
 func (t *rotation) begin(ctx context.Context, _ *phase) error {
+	t.addRestingObjects(ctx)
 	t.Rotation = harness.NewRotation(t.world, t.cluster, t.world.Stream("rotation"))
 	return errors.Join(t.Activate(ctx), t.endpoint.LogIn(ctx))
 }
@@ -203,6 +232,7 @@ type relink struct {
 func (*relink) favours() []string { return []string{conditions} }
 
 func (t *relink) begin(ctx context.Context, p *phase) error {
+	t.addRestingObjects(ctx)
 	if cancel := t.world.Stream("relink").IntN(4) == 0; t.part(p, "the operator's task: a partition power increase") {
 		t.increase = harness.NewIncrease(ctx, t.world, t.cluster, time.Second, cancel)
 		t.increase.Killed = t.noteTempFiles
@@ -226,14 +256,21 @@ func (t *relink) abort()                       { t.increase.Abort() }
 type revocation struct{ idle }
 
 func (t revocation) configure(c cluster.Config) cluster.Config {
-	return harness.AddKeystone(t.world, t.idle.configure(c))
+	return credentials.AddKeystone(t.world, t.idle.configure(c))
 }
 
 func (t revocation) begin(ctx context.Context, p *phase) error {
 	if !t.part(p, "the operator's task: credentials are revoked") {
 		return nil
 	}
-	found, err := harness.ProbeAccess(ctx, t.world, t.cluster)
-	t.addProblems(found)
+	found, err := credentials.Probe(ctx, t.world, t.cluster)
+	for _, v := range found {
+		t.addViolation(v)
+	}
 	return err
+}
+
+func (t revocation) finish(context.Context) error {
+	credentials.StopBroker(t.cluster)
+	return nil
 }

@@ -18,7 +18,8 @@ import (
 const (
 	FeaturesOption    = "features" // comma-separated names, for every bucket
 	ModeOption        = "mode"
-	OperatorOption    = "operator" // the operator's task
+	OperatorOption    = "operator" // the operator's task, or comma-separated tasks of which the seed draws one
+	ShardingOption    = "sharding" // whether that task is sharding
 	ConsistencyOption = "consistency"
 	OutagesOption     = "outages" // how the storage nodes fail
 	PolicyOption      = "policy"  // "coded" puts every bucket in the erasure-coded policy
@@ -82,7 +83,7 @@ func (r *run) readMode() error {
 	if list, given := options[FeaturesOption]; given && err == nil {
 		r.features, err = parseFeatures(list)
 	}
-	switch err = errors.Join(err, r.checkReadOnlyOption()); {
+	switch err = errors.Join(err, r.checkReadOnlyOption(), r.readPlanOptions()); {
 	case err != nil:
 		return err
 	case options[HealthOption] == "on" && options[FuzzOption] == "on": // the fuzzer leaves work for the daemons
@@ -107,20 +108,23 @@ func (r *run) readMode() error {
 
 // readTask decides on the operator's task in a long run, and on what depends on it.
 func (r *run) readTask() error {
-	name := stratified(r.world, "operator", "policy", "policy", "disk", "disk", "disk", "ring", "ring", "sharding", "sharding", "sharding", "rotation", "rotation", "relink", "account", "keystone", "keystone")
-	_, named := r.world.Options[OperatorOption]
+	names, err := r.taskNames()
+	if err != nil {
+		return err
+	}
+	name, named := stratified(r.world, "operator", names...), len(names) == 1
 	r.consistency = stratified(r.world, "consistency", strong, skewed, mixed, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual, eventual)
 	if name == "sharding" && r.world.Stream("strong shards").IntN(3) == 0 { // a listing then has a quorum for each shard
 		r.consistency = strong
 	}
-	if r.world.Options[OperatorOption] == "policy" {
+	if r.plan != nil {
+		r.consistency = r.plan.suitedConsistency(r.consistency)
+	}
+	if named && name == "policy" {
 		r.consistency = eventual
 	}
 	health, fuzzing := r.world.Options[HealthOption], r.world.Options[FuzzOption]
-	err := errors.Join(
-		r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed),
-		r.choice(OperatorOption, &name, slices.Sorted(maps.Keys(tasks))...),
-	)
+	err = r.choice(ConsistencyOption, &r.consistency, eventual, strong, skewed, mixed)
 	impossible := name == "rotation" && r.world.Options[harness.EncryptionOption] == "off" || name == "policy" && r.consistency != eventual
 	switch err = errors.Join(err, r.readS3ACL(name)); {
 	case err != nil:
@@ -139,7 +143,37 @@ func (r *run) readTask() error {
 	r.fuzzes = fuzzing == "on" || fuzzing == "" && !r.watchesHealth && r.world.Stratified("fuzzing", 3) == 0
 	r.rotSpreads = !r.fuzzes && r.world.Stream("rot spreads").IntN(3) == 0
 	r.world.Mark("operator: " + name)
-	return nil
+	return r.checkPlan(name)
+}
+
+// taskNames returns the operator's tasks of which the seed draws one. Some appear more than once.
+func (r *run) taskNames() ([]string, error) {
+	const usual = "policy,policy,disk,disk,disk,ring,ring,sharding,sharding,sharding,rotation,rotation,relink,account,keystone,keystone"
+	list, given := r.world.Options[OperatorOption]
+	if !given {
+		list = usual
+	}
+	names := strings.Split(list, ",")
+	for _, name := range names {
+		if tasks[name] == nil {
+			return nil, fmt.Errorf("the option %s has %q; use one of %s", OperatorOption, name, strings.Join(slices.Sorted(maps.Keys(tasks)), ", "))
+		}
+	}
+	var shards string
+	if err := r.choice(ShardingOption, &shards, "on", "off"); err != nil {
+		return nil, err
+	}
+	switch shards {
+	case "on":
+		return []string{"sharding"}, nil
+	case "off":
+		for i, name := range names {
+			if name == "sharding" {
+				names[i] = "none"
+			}
+		}
+	}
+	return names, nil
 }
 
 // stratified is like pick, but consecutive seeds get every value; see [engine.World.Stratified].
@@ -172,6 +206,8 @@ func (r *run) choice(option string, value *string, valid ...string) error {
 	return nil
 }
 
+const planStream = "fault plan"
+
 func scriptStream(bucket, phase int) string { return fmt.Sprintf("script %d, phase %d", bucket, phase) }
 func faultsStream(phase int) string         { return fmt.Sprint("phase ", phase) }
 
@@ -185,13 +221,20 @@ func (r *run) readVariations() error {
 		rng := rand.New(rand.NewPCG(n, 0))
 		phase, bucket := 1+rng.IntN(phases), rng.IntN(buckets)
 		if r.short {
-			phase, bucket = phases, 0
+			phase = phases
+		}
+		if r.short && r.plan == nil {
+			bucket = 0
 		}
 		if r.small {
 			r.variations[caseStream(1+rng.IntN(r.cases.count()))] = " " + text
 			continue
 		}
-		r.variations[pick(rng, faultsStream(phase), scriptStream(bucket, phase))] = " " + text
+		streams := []string{faultsStream(phase), scriptStream(bucket, phase)}
+		if r.plan != nil {
+			streams = append(streams, planStream)
+		}
+		r.variations[pick(rng, streams...)] = " " + text
 	}
 	return nil
 }

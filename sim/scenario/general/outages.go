@@ -27,10 +27,10 @@ type outage struct {
 	health     reference.Health
 }
 
-// stops reports whether no daemon can run on a node during the outage.
+// stops reports whether no daemon runs on a node during the outage. A sweep gives its daemons a wrong clock by itself.
 func (o outage) stops(node string) bool {
 	machine, _ := catalog.Split(o.Target)
-	return machine == node && slices.Contains([]string{"kill", "restart", "power-cut", "pause", "disk-stall"}, o.Kind)
+	return machine == node && slices.Contains([]string{"kill", "restart", "power-cut", "pause", "disk-stall", "clock-skew", "clock-step"}, o.Kind)
 }
 
 // blackout cuts the power of all storage nodes, and starts them again at once.
@@ -256,7 +256,7 @@ func (o *outages) mayHaveLostDataOn(node string) bool {
 }
 
 func (p *period) mayLoseData() bool {
-	return p.hasPrefix("disk-eio", "disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout", "disk-wipe", "database-")
+	return p.hasPrefix("disk-eio", "disk-rot", "disk-lost-write", "disk-misdirect", "disk-writeback", "disk-dropout", "disk-wipe", "database-")
 }
 
 // failsReads reports whether a disk returns errors, for which a daemon quarantines a file.

@@ -94,6 +94,9 @@ func (b *bucket) playBeside(ctx context.Context, rd round, pass func()) []*excha
 	if b.run.failed() {
 		return nil
 	}
+	if len(rd) > 0 && rd[0].wait > 0 {
+		time.Sleep(rd[0].wait)
+	}
 	var rival func(*message.Client)
 	if changesObjects(rd) {
 		rival = b.beforeWrites(ctx, b.replicated != nil && b.checker.States()[0].Versioning == reference.Enabled)

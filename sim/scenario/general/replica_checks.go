@@ -124,7 +124,7 @@ func (r *run) checkRows(ctx context.Context) error {
 
 // checkTorn reports an object that a server has acknowledged, and whose content a power cut has damaged.
 func (r *run) checkTorn(ctx context.Context) error {
-	if r.outages.hasHad("disk-rot", "disk-lost-write", "disk-writeback", "disk-dropout") {
+	if r.outages.hasHad("disk-rot", "disk-lost-write", "disk-misdirect", "disk-writeback", "disk-dropout") {
 		return nil
 	}
 	kept := r.replicas.keptWrites()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"apus/sim/engine"
 	"apus/sim/message"
@@ -16,6 +17,8 @@ type step struct {
 	proxy int
 	// follows makes the client of the previous step send it, once that has ended.
 	follows bool
+	// wait is a pause before the step's round.
+	wait time.Duration
 
 	faults []message.Fault
 	// disconnects makes the client disconnect in the middle of the body.

@@ -9,6 +9,7 @@ import (
 	"apus/impl/swift"
 	"apus/sim/message"
 	"apus/sim/reference"
+	"apus/sim/scenario/harness"
 )
 
 // checkSelection compares the response to a GET with those that the proxy has received for it. The model permits stale
@@ -30,6 +31,7 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 	if everywhere && rec.Health == reference.Healthy && asked < primaries {
 		e.bucket.violate("copies/order", "%v must read the newest replica, but has asked only %d", rec, asked)
 	}
+	e.checkFullPrimariesAreAsked(rec, reads)
 	var tombstone swift.Timestamp
 	var found []replicaRead
 	for i, r := range reads {
@@ -42,6 +44,7 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 		}
 	}
 	if len(found) == 0 {
+		e.checkAbsence(rec, reads)
 		return
 	}
 	fail := func(format string, args ...any) {
@@ -70,6 +73,53 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 	case g.cfg.Coded && direct && oneWrite && len(found) == e.bucket.run.code.Data && newest.at.Ticks() > served.Ticks():
 		fail("its timestamp is %s and the fragment from %s has metadata from %s", served.Internal(), newest.node, newest.at.Internal())
 	}
+}
+
+// primariesOfPlainGet returns the names of the primary nodes of the object that a Swift GET has read in a replicated
+// policy. It returns nil for other requests, and if the proxy may have had another ring.
+func (e *exchange) primariesOfPlainGet(rec *reference.Record, object swift.Path) (names []string) {
+	g, r := e.bucket.generator, e.bucket.run
+	plainGet := rec.Swift && rec.Kind == reference.Get && g.isDirect()
+	if !plainGet || g.cfg.Coded || !r.hasFixedPlacement() {
+		return nil
+	}
+	for _, d := range harness.Placement(r.cluster)("object", r.cluster.Hasher().Hash(object)) {
+		names = append(names, d.Node)
+	}
+	return names
+}
+
+// checkFullPrimariesAreAsked reports a GET that asks a handoff in place of a primary whose disk is merely full.
+func (e *exchange) checkFullPrimariesAreAsked(rec *reference.Record, reads []replicaRead) {
+	r, primaries := e.bucket.run, e.primariesOfPlainGet(rec, reads[0].object)
+	if primaries == nil || e.faulted() || !r.outages.only("disk-full", e.begun-suppressionTime) {
+		return
+	}
+	handoff := slices.IndexFunc(reads, func(read replicaRead) bool { return !slices.Contains(primaries, read.node) })
+	skipped := slices.IndexFunc(primaries, func(node string) bool { return !r.replicas.hasRead(e.tag(), node) })
+	if handoff >= 0 && skipped >= 0 {
+		e.bucket.violate("disks/shunned", "%v has asked the handoff %s and not the primary %s, although disks are only full", rec, reads[handoff].node, primaries[skipped])
+	}
+}
+
+// checkAbsence reports a GET that gets 404 although only handoffs that know nothing of the object have said so.
+func (e *exchange) checkAbsence(rec *reference.Record, reads []replicaRead) {
+	primaries := e.primariesOfPlainGet(rec, reads[0].object)
+	hasEvidence := func(read replicaRead) bool {
+		return read.status == http.StatusNotFound && (slices.Contains(primaries, read.node) || !read.at.IsZero())
+	}
+	if primaries != nil && rec.Result.Status == http.StatusNotFound && !slices.ContainsFunc(reads, hasEvidence) {
+		e.bucket.violate("copies/order", "%v, although no primary has reported it as missing, and no handoff has a tombstone", rec)
+	}
+}
+
+// hasFixedPlacement reports whether every proxy has always looked for each object on the same primaries.
+func (r *run) hasFixedPlacement() bool {
+	switch r.task.(type) {
+	case *relink, *policyConflict:
+		return false
+	}
+	return !r.cases.operator && !r.outages.hasHad("ring-change")
 }
 
 // isUncommitted reports whether fragments have a timestamp, and no node has committed that write or a later one.

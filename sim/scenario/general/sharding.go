@@ -169,6 +169,7 @@ func (t *sharding) finish(ctx context.Context) error {
 		t.sweep(ctx, sweep{kind: daemon.ObjectUpdater})
 		queued, err = harness.AsyncPendings(t.cluster)
 	}
+	t.checkShards(ctx) // before the replicators hide what the updates have done
 	if err == nil && queued == "" && !t.excused && !t.disksMayFail && !slices.ContainsFunc(t.run.buckets, func(b *bucket) bool { return len(b.failedOnMajority) > 0 }) {
 		t.deleteDarkData(ctx, t.world.Stream("dark data in shards"))
 	}

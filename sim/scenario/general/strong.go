@@ -34,7 +34,9 @@ func (r *run) taskTurn() int {
 func (r *run) losesReplica() bool { return r.task.usesBudget() || r.cases.operator }
 
 // losesUnlisted reports whether the only node that knows of a failed write's row may lose its disk.
-func (r *run) losesUnlisted() bool { return r.taskTurn() > 0 || r.cases.operator }
+func (r *run) losesUnlisted() bool {
+	return r.taskTurn() > 0 || r.cases.operator || r.plan.destroysData()
+}
 
 // newRegisters returns the linearizability checker for a bucket, or nil if its keys are no registers.
 func newRegisters(g *generator) *reference.Registers {

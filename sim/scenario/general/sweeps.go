@@ -336,7 +336,10 @@ func (r *run) pass(ctx context.Context, node int, s sweep) bool {
 		}
 	}
 	arm := r.armKill(s.kill, node)
+	running := &runningPass{node: node}
+	defer r.trackPass(running)()
 	err := r.cluster.OnceKillable(ctx, node, s.kind, r.task.options(s.kind, s.options), func(h *host.Host, kill func()) {
+		running.kill = kill
 		if arm(h, kill); s.lead > 0 {
 			h.Clock = fastClock{h.Clock, s.lead}
 			r.countFault("daemon-clock")

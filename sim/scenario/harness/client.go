@@ -27,6 +27,9 @@ type Client struct {
 	sign func(*http.Request)
 }
 
+// ResponseTimeout is how long a request may take while no fault is active.
+const ResponseTimeout = 30 * time.Second
+
 const clientTimeout = 5 * time.Minute
 
 // Dial returns an authenticated client on the i-th client machine.
@@ -37,7 +40,12 @@ func Dial(ctx context.Context, c *cluster.Cluster, i int) (*Client, error) {
 
 // DialNet returns an authenticated client for the proxy at the URL base on network n.
 func DialNet(ctx context.Context, n host.Net, base string) (*Client, error) {
-	k := &Client{BaseURL: base, HTTP: &http.Client{
+	return NewClient(n, base).AsUser(ctx, cluster.AuthUser, cluster.AuthKey)
+}
+
+// NewClient returns a client without a token and an account.
+func NewClient(n host.Net, base string) *Client {
+	return &Client{BaseURL: base, HTTP: &http.Client{
 		Timeout:       clientTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
@@ -45,7 +53,6 @@ func DialNet(ctx context.Context, n host.Net, base string) (*Client, error) {
 			DisableKeepAlives: true, DisableCompression: true,
 		},
 	}}
-	return k.AsUser(ctx, cluster.AuthUser, cluster.AuthKey)
 }
 
 // AsUser returns a copy of k that is authenticated as another user and uses that user's

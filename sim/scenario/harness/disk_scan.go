@@ -303,3 +303,21 @@ func readAccount(conn *sqlitevfs.Conn, d *check.Database, _ *check.Seen) error {
 			return err
 		})
 }
+
+// AsyncPendings lists the queued container updates of all storage policies, one file per line.
+func AsyncPendings(c *cluster.Cluster) (string, error) {
+	var out strings.Builder
+	err := forEachDevice(c, func(fs host.FS, node int, dir string) error {
+		top, err := fs.ReadDir(dir)
+		for _, e := range top {
+			if err == nil && strings.HasPrefix(e.Name(), "async_pending") {
+				err = WalkFiles(fs, dir+"/"+e.Name(), func(name string) error {
+					fmt.Fprintf(&out, "node%d %s\n", node+1, name)
+					return nil
+				})
+			}
+		}
+		return err
+	})
+	return out.String(), err
+}

@@ -1,4 +1,3 @@
 // Package harness holds the fixtures that scenarios share: clients, cluster
-// options, request fault injection, disk scans and leak checks. It also runs
-// generated workloads under fault plans (scenarios random, register and heal).
+// options, request fault injection, disk scans and leak checks.
 package harness

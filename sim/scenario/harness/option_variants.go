@@ -1,6 +1,8 @@
 package harness
 
 import (
+	"fmt"
+
 	"apus/impl/daemon"
 	"apus/impl/tools/layout"
 	"apus/sim/engine"
@@ -92,4 +94,16 @@ func DaemonOptionVariants(w *engine.World) map[daemon.Kind][]string {
 		}
 	}
 	return out
+}
+
+// SharderOptions returns the options that stay the same during a run. In most runs every replica
+// acts as the leader at once.
+func SharderOptions(w *engine.World) []string {
+	rng := w.Stream("sharder options")
+	oneOf := func(key string, values ...int) string { return fmt.Sprint(key, " = ", values[rng.IntN(len(values))]) }
+	return []string{
+		"auto_shard = true", "auto_shard_all_containers = true", "recon_sharded_timeout = 30", oneOf("auto_shard_takeover_delay", 0, 0, 0, 5),
+		oneOf("shard_scanner_batch_size", 1, 2, 10), oneOf("cleave_batch_size", 1, 2, 10), oneOf("cleave_row_batch_size", 1, 3, 10000),
+		oneOf("max_shrinking", 1, 2, 10, 10),
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,16 +22,7 @@ import (
 	"apus/sim/engine"
 )
 
-// RelinkOption overrides whether a run increases the partition power: "off", "on" or "cancel".
-const RelinkOption = "relink"
-
 const (
-	// relinkOdds makes one in this many seeds increase the partition power, and one in this many of
-	// those cancel the increase.
-	relinkOdds = 4
-	// relinkStretch is how much longer a run of Random lasts with an increase. Its clients pause
-	// that much longer.
-	relinkStretch = 3
 	// ringReload is how long a daemon may keep using a ring whose file has been replaced.
 	ringReload = 15 * time.Second
 	// maxRingSpread is the longest time in which a ring is copied to all machines.
@@ -40,34 +30,6 @@ const (
 	// increaseTimeout limits what remains of an increase once the faults have ended.
 	increaseTimeout = 4 * time.Minute
 )
-
-// relinkChoice returns "off", "on" or "cancel" for a run.
-func relinkChoice(w *engine.World) string {
-	rng := w.Stream("relink")
-	switch choice := w.Options[RelinkOption]; {
-	case choice == "off" || choice == "cancel":
-		return choice
-	case rng.IntN(relinkOdds) != 0 && choice == "":
-		return "off"
-	case rng.IntN(relinkOdds) == 0:
-		return "cancel"
-	}
-	return "on"
-}
-
-// CheckRelinkOption returns an error if RelinkOption has an unknown value.
-func CheckRelinkOption(w *engine.World) error {
-	if v := w.Options[RelinkOption]; !slices.Contains([]string{"", "off", "on", "cancel"}, v) {
-		return fmt.Errorf("the option %s is %q; use on, cancel or off", RelinkOption, v)
-	}
-	return nil
-}
-
-// relinks reports whether a run increases the partition power. Runs without faults do so only on request.
-func (s Spec) relinks(w *engine.World) bool {
-	_, profile := s.workload(w)
-	return relinkChoice(w) != "off" && (profile != "calm" || w.Options[RelinkOption] != "")
-}
 
 // Increase increases the partition power of a storage policy as docs/operate/partition-power.md tells an
 // operator to, while clients and faults are active.
@@ -88,18 +50,7 @@ type Increase struct {
 	}
 }
 
-// StartIncrease begins an increase at a random time within the given one. It returns nil if the
-// run has none.
-func StartIncrease(ctx context.Context, w *engine.World, c *cluster.Cluster, within time.Duration) *Increase {
-	choice := relinkChoice(w)
-	if choice == "off" {
-		return nil
-	}
-	return NewIncrease(ctx, w, c, within, choice == "cancel")
-}
-
-// NewIncrease is like StartIncrease for a caller that has decided on an increase, and on whether it
-// is canceled.
+// NewIncrease begins an increase at a random time within the given one. With cancel, the operator cancels it halfway.
 func NewIncrease(ctx context.Context, w *engine.World, c *cluster.Cluster, within time.Duration, cancel bool) *Increase {
 	all := c.Policies().All()
 	return NewIncreaseOf(ctx, w, c, all[w.Stream("policy of the increase").IntN(len(all))], within, cancel)

@@ -19,8 +19,6 @@ import (
 	"apus/sim/check"
 	"apus/sim/cluster"
 	"apus/sim/engine"
-	"apus/sim/model"
-	"apus/sim/workload"
 )
 
 const (
@@ -28,7 +26,6 @@ const (
 	rotationSettle = 20 * time.Second
 	// rotationTimeout limits a restart of all proxies, and the retirement once the faults have ended.
 	rotationTimeout = 10 * time.Minute
-	rotationClients = 400
 	commandMachine  = "proxy1"
 )
 
@@ -63,72 +60,13 @@ func (r *Rotation) Retire(ctx context.Context, report *engine.Report) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, rotationTimeout)
 	defer cancel()
-	if !r.awaitRemovable(limited, false) {
+	if !r.awaitRemovable(limited) {
 		report.Violations = append(report.Violations, engine.Violation{
 			Check: "rotation/stuck", Message: fmt.Sprintf("the old root secret is still needed after %v without faults", rotationTimeout), Detail: r.status,
 		})
 		return nil
 	}
 	return r.remove(ctx)
-}
-
-// startRotation begins a rotation beside the clients and the faults, in half of the runs that
-// encrypt. pause waits until the new secret is active, and interrupts the rest.
-func (s *simulation) startRotation(ctx context.Context) (pause func() error) {
-	rng, choice := s.world.Stream("rotation"), s.world.Options[RotationOption]
-	_, profile := s.spec.workload(s.world)
-	if drawn := rng.IntN(2) == 0 && profile != "calm"; s.cluster.Encryption() == nil || choice == "off" || choice == "" && !drawn {
-		return func() error { return nil }
-	}
-	r := NewRotation(s.world, s.cluster, rng)
-	s.rotation = r
-	rewrapping, stop := context.WithCancel(ctx)
-	done := make(chan error, 1)
-	go func() {
-		time.Sleep(time.Duration(rng.Int64N(int64(s.spec.duration(s.world) / 3))))
-		err := r.Activate(ctx)
-		if err == nil && r.awaitRemovable(rewrapping, true) {
-			s.world.Mark("root secret removed under load")
-			err = r.remove(ctx)
-		}
-		done <- err
-	}()
-	return func() error { stop(); return <-done }
-}
-
-// finishRotation retires the first secret if that is still to be done, and then reads and lists
-// everything.
-func (s *simulation) finishRotation(ctx context.Context) error {
-	r := s.rotation
-	if r == nil {
-		return nil
-	}
-	if err := r.Retire(ctx, s.report); err != nil || !r.retired {
-		return err
-	}
-	return s.runScript(ctx, s.readEverything(), rotationClients)
-}
-
-// readEverything returns a script that lists every container and reads every object. It leaves
-// out what the model cannot judge: symlinks, the listing of dynamic large objects, and segments
-// other than through their manifests.
-func (s *simulation) readEverything() *workload.Script {
-	var steps []workload.Step
-	listed := map[string]bool{}
-	paths, _ := s.history.ByObject()
-	for _, p := range paths {
-		if p.Container == workload.LinkContainer {
-			continue
-		}
-		if !listed[p.Container] && p.Container != workload.DynamicContainer {
-			listed[p.Container] = true
-			steps = append(steps, workload.Step{N: len(steps), Kind: model.ContainerGet, Container: model.Name(p.Container), Query: check.WholeListing})
-		}
-		if p.Container != workload.SegmentContainer {
-			steps = append(steps, workload.Step{N: len(steps), Kind: model.ObjectGet, Container: model.Name(p.Container), Object: model.Name(p.Object)})
-		}
-	}
-	return &workload.Script{Seed: s.world.Seed, Timeout: ResponseTimeout, Clients: [][]workload.Step{steps}}
 }
 
 func (r *Rotation) setSecrets(ctx context.Context, active string, ids ...string) error {
@@ -147,14 +85,14 @@ func (r *Rotation) remove(ctx context.Context) error {
 }
 
 // awaitRemovable rewraps all nodes again and again, until the report says that the first secret
-// can be removed or ctx ends. With kills, some of the commands are killed.
-func (r *Rotation) awaitRemovable(ctx context.Context, kills bool) bool {
+// can be removed or ctx ends.
+func (r *Rotation) awaitRemovable(ctx context.Context) bool {
 	status := []string{"status", r.secretFlag(), "--settle=" + rotationSettle.String()}
 	for _, addr := range r.cluster.ProxyAddrs() {
 		status = append(status, "--proxy=http://"+addr)
 	}
 	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, 2*rotationSettle) {
-		r.rewrap(ctx, kills)
+		r.rewrap(ctx, false)
 		code, output := r.cluster.RunTool(ctx, commandMachine, rootsecret.Command(nil), status...)
 		if code == 0 {
 			return true

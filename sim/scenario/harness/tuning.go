@@ -7,6 +7,7 @@ import (
 
 	"apus/impl/tools/layout"
 	"apus/sim/disk"
+	"apus/sim/engine"
 )
 
 // DisableInlinePut makes proxies wait for 100 Continue from the object servers before they
@@ -84,4 +85,28 @@ const partSize = 100_000
 func TuneSmallParts(l *layout.Cluster) {
 	Tune(l)
 	l.Filters = map[string][]string{"s3api": {fmt.Sprint("min_segment_size = ", partSize), "cors_preflight_allow_origin = *"}}
+}
+
+// HealReclaimAge is a reclaim_age that is longer than any run that does not advance the clocks.
+const HealReclaimAge = 7 * 24 * time.Hour
+
+// SetReclaimAge changes the reclaim_age of servers that were configured by [Tune].
+func SetReclaimAge(l *layout.Cluster, age time.Duration) {
+	line := ReclaimAgeOption(age)
+	l.Object[slices.Index(l.Object, ReclaimAgeOption(ReclaimAge))] = line
+	l.Account, l.Container = append(l.Account, line), append(l.Container, line)
+}
+
+// ReplicatedPolicies returns one or two storage policies without erasure coding.
+func ReplicatedPolicies(w *engine.World) []layout.Policy {
+	list := []layout.Policy{{Name: "gold", Replicas: 3}, {Name: "silver", Replicas: 3}}
+	return list[:1+w.Stream("policies").IntN(2)]
+}
+
+// PolicyNames returns the names of the policies.
+func PolicyNames(list []layout.Policy) (names []string) {
+	for _, p := range list {
+		names = append(names, p.Name)
+	}
+	return names
 }

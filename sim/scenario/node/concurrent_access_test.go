@@ -18,10 +18,8 @@ import (
 	"apus/sim/cluster"
 	"apus/sim/disk"
 	"apus/sim/engine"
-	"apus/sim/model"
 	"apus/sim/scenario/harness"
 	"apus/sim/sqlite"
-	"apus/sim/workload"
 )
 
 // Parameters of TestSharedDatabases.
@@ -48,7 +46,11 @@ func TestSharedDatabases(t *testing.T) {
 
 func runSharedDatabases(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	b := &sharedDBRun{world: w, deadline: readDeadline, report: &engine.Report{Faults: map[string]int{}, Marks: map[string]int{}}}
-	disks := harness.ClusterConfig(w).Disk
+	rng := w.Stream("disk")
+	disks := disk.Config{NoUnnamed: rng.IntN(4) == 0}
+	if rng.IntN(2) == 0 {
+		disks.Latency = harness.SSDLatency
+	}
 	if w.Stream("slow disk").IntN(3) == 0 { // so that the external process makes progress during a read
 		disks.Latency = disk.Latency{Read: 2 * time.Millisecond, Write: 100 * time.Microsecond, Sync: time.Millisecond, Tail: time.Millisecond}
 		b.deadline = slowReadDeadline
@@ -101,13 +103,13 @@ const externalRowDBs = 2
 func sharedDBs() []sharedDB {
 	container := sharedDB{
 		ring: "container", port: ":6201", kind: "Container", table: "object",
-		path: swift.Path{Account: workload.NodeAccount, Container: workload.NodeContainer},
+		path: swift.Path{Account: nodeAccount, Container: nodeContainer},
 		insert: `(name, created_at, size, content_type, etag, deleted)
 			VALUES (?1, ?2, ?3, 'text/plain', 'd41d8cd98f00b204e9800998ecf8427e', ?4)`,
 	}
 	account := sharedDB{
 		ring: "account", port: ":6202", kind: "Account", table: "container",
-		path: swift.Path{Account: workload.NodeAccount},
+		path: swift.Path{Account: nodeAccount},
 		insert: `(name, put_timestamp, delete_timestamp, object_count, bytes_used, deleted)
 			VALUES (?1, iif(?4, '0', ?2), iif(?4, ?2, '0'), 0, ?3, ?4)`,
 	}
@@ -200,7 +202,7 @@ func (b *sharedDBRun) checkDisk(ctx context.Context) error {
 			b.violate("damage", "%s", d.Damage)
 		}
 	}
-	for _, v := range check.Usages(&model.History{}, seen) {
+	for _, v := range check.Usages(seen) {
 		b.report.Violations = append(b.report.Violations, harness.AsViolation(v))
 	}
 	if err := harness.WalkFiles(b.c.Inspect(0), harness.FirstDevicePath+"/quarantined", func(name string) error {

@@ -19,7 +19,6 @@ import (
 	"apus/sim/engine"
 	"apus/sim/model"
 	"apus/sim/scenario/harness"
-	"apus/sim/workload"
 )
 
 // crashUpdaterInterval is the time between passes of the updaters. It is short, so that the
@@ -259,7 +258,7 @@ func (r *crashPointRun) checkUpdates(ctx context.Context, t *crashTest) error {
 		}
 		time.Sleep(crashUpdaterInterval)
 	}
-	t.script.perform(ctx, []scriptStep{{subject: workload.NodeRows, op: model.NodeOp{Kind: model.RowList}}})
+	t.script.perform(ctx, []scriptStep{{subject: ofRows, op: model.NodeOp{Kind: model.RowList}}})
 	r.report.Requests++
 	r.report.Checks++
 	if found := t.script.checkListing(); found != "" {
@@ -272,8 +271,8 @@ func (r *crashPointRun) checkUpdates(ctx context.Context, t *crashTest) error {
 func (r *crashPointRun) partitions() []uint32 {
 	seen := map[uint32]bool{}
 	for _, s := range crashScript() {
-		if s.subject == workload.NodeObjects {
-			p := swift.Path{Account: workload.NodeAccount, Container: workload.NodeContainer, Object: string(s.op.Name)}
+		if s.subject == ofObjects {
+			p := swift.Path{Account: nodeAccount, Container: nodeContainer, Object: string(s.op.Name)}
 			seen[r.c.Ring("object").Partition(r.c.Hasher().Hash(p))] = true
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"apus/sim/disk"
 	"apus/sim/model"
 	"apus/sim/scenario/harness"
-	"apus/sim/workload"
 )
 
 const (
@@ -60,14 +59,14 @@ func (r *crashPointRun) crashRepeatedly(ctx context.Context, d *disk.Disk, t *cr
 	for crash := range recoveryCrashes {
 		object := model.Name(fmt.Sprint("o", crash+1))
 		t.script.perform(ctx, []scriptStep{
-			{subject: workload.NodeObjects, op: model.NodeOp{Kind: model.NodePut, Name: object, Timestamp: scriptTimestamp(10 + crash), Value: scriptValue(10+crash, false)}},
-			{subject: workload.NodeRows, op: model.NodeOp{Kind: model.RowPut, Name: model.Name(fmt.Sprint("r", crash+1)), Timestamp: scriptTimestamp(20 + crash), Value: scriptValue(20+crash, false)}},
+			{subject: ofObjects, op: model.NodeOp{Kind: model.NodePut, Name: object, Timestamp: scriptTimestamp(10 + crash), Value: scriptValue(10+crash, false)}},
+			{subject: ofRows, op: model.NodeOp{Kind: model.RowPut, Name: model.Name(fmt.Sprint("r", crash+1)), Timestamp: scriptTimestamp(20 + crash), Value: scriptValue(20+crash, false)}},
 		})
 		at := time.Since(r.start)
 		d = d.Snapshot(disk.DropUnsynced)
 		if fails>>crash&1 == 1 {
 			rule := refused
-			rule.Path = "**" + r.c.Hasher().Hash(swift.Path{Account: workload.NodeAccount, Container: workload.NodeContainer, Object: string(object)}).String() + "**"
+			rule.Path = "**" + r.c.Hasher().Hash(swift.Path{Account: nodeAccount, Container: nodeContainer, Object: string(object)}).String() + "**"
 			rules[string(object)] = rule
 		}
 		delete(rules, "rows")

@@ -11,62 +11,58 @@ import (
 	"apus/impl/swift"
 	"apus/sim/check"
 	"apus/sim/cluster"
-	"apus/sim/engine"
 	"apus/sim/model"
 	"apus/sim/scenario/harness"
-	"apus/sim/workload"
 )
 
 // scriptRun is one run of the script.
 type scriptRun struct {
 	start   time.Time
-	clients map[workload.NodeSubject]*workload.NodeClient
+	clients map[subject]*serverClient
 
 	mu  sync.Mutex
 	ops []scriptOp
 }
 
 type scriptOp struct {
-	subject workload.NodeSubject
+	subject subject
 	op      *model.NodeOp
 	update  updateMode
 	busy    bool // in progress
 }
 
 // nodePort returns the port of the server for a subject.
-func nodePort(s workload.NodeSubject) string {
+func nodePort(s subject) string {
 	switch s {
-	case workload.NodeObjects:
+	case ofObjects:
 		return ":6200"
-	case workload.NodeAccounts:
+	case ofAccounts:
 		return ":6202"
 	}
 	return ":6201"
 }
 
 func newScriptRun(c *cluster.Cluster, start time.Time) *scriptRun {
-	p := &scriptRun{start: start, clients: map[workload.NodeSubject]*workload.NodeClient{}}
+	p := &scriptRun{start: start, clients: map[subject]*serverClient{}}
 	node := c.Nodes()[0]
-	for _, s := range []workload.NodeSubject{workload.NodeObjects, workload.NodeRows, workload.NodeContainers, workload.NodeAccounts} {
-		p.clients[s] = workload.NewNodeClient(
-			workload.NodeConfig{Timeout: harness.ResponseTimeout, MaxSize: maxScriptBody, Subject: s},
-			workload.NodeWorld{
-				Net: c.Client, Addr: node.IP + nodePort(s), Device: node.Devices[0], Start: start, Epoch: engine.Epoch,
-				Partition: func(path swift.Path) uint32 { return c.Ring("object").Partition(c.Hasher().Hash(path)) },
-				Header: func(h http.Header, o *model.NodeOp) {
-					update := p.updateMode(o)
-					if s != workload.NodeObjects || update == noUpdate {
-						return
+	for _, s := range []subject{ofObjects, ofRows, ofContainers, ofAccounts} {
+		p.clients[s] = &serverClient{
+			subject: s, net: c.Client(0), addr: node.IP + nodePort(s), device: node.Devices[0], start: start,
+			partition: func(path swift.Path) uint32 { return c.Ring("object").Partition(c.Hasher().Hash(path)) },
+			header: func(h http.Header, o *model.NodeOp) {
+				update := p.updateMode(o)
+				if s != ofObjects || update == noUpdate {
+					return
+				}
+				updateHeaders(c, h, o)
+				if update == updateUnreachable {
+					h.Set("X-Container-Host", harness.UnreachableAddr)
+					if o.DeleteAt != 0 {
+						h.Set("X-Delete-At-Host", harness.UnreachableAddr)
 					}
-					updateHeaders(c, h, o)
-					if update == updateUnreachable {
-						h.Set("X-Container-Host", harness.UnreachableAddr)
-						if o.DeleteAt != 0 {
-							h.Set("X-Delete-At-Host", harness.UnreachableAddr)
-						}
-					}
-				},
-			})
+				}
+			},
+		}
 	}
 	return p
 }
@@ -97,7 +93,7 @@ func (p *scriptRun) send(ctx context.Context, s scriptStep) {
 		time.Sleep(time.Millisecond)
 		o := s.op
 		n := p.begin(s, &o)
-		p.clients[s.subject].Ask(ctx, &o)
+		p.clients[s.subject].send(ctx, &o)
 		p.end(n)
 		if !s.required || o.Status/100 == 2 {
 			break
@@ -162,7 +158,7 @@ func (p *scriptRun) crashedAt(requests []scriptOp, at time.Duration) *scriptRun 
 
 // checkHistory checks the operations on each subject against its model.
 func (p *scriptRun) checkHistory(crashes []model.Crash) (found []check.Violation, checks, undecided int) {
-	for _, s := range []workload.NodeSubject{workload.NodeObjects, workload.NodeRows, workload.NodeContainers, workload.NodeAccounts} {
+	for _, s := range []subject{ofObjects, ofRows, ofContainers, ofAccounts} {
 		h := &model.NodeHistory{Crashes: crashes}
 		for _, o := range p.ops {
 			if o.subject == s {
@@ -171,12 +167,12 @@ func (p *scriptRun) checkHistory(crashes []model.Crash) (found []check.Violation
 		}
 		var v check.Verdict
 		switch s {
-		case workload.NodeObjects:
-			v, _ = check.ObjectNode(h, check.DefaultLimits())
-		case workload.NodeRows:
-			v, _ = check.ContainerNode(h, false, check.DefaultLimits())
+		case ofObjects:
+			v = check.ObjectNode(h, check.DefaultLimits())
+		case ofRows:
+			v = check.ContainerNode(h, false, check.DefaultLimits())
 		default:
-			v, _ = check.DatabaseNode(h, check.DefaultLimits())
+			v = check.DatabaseNode(h, check.DefaultLimits())
 		}
 		found = append(found, v.Violations...)
 		checks, undecided = checks+v.Checked, undecided+v.Undecided
@@ -194,7 +190,7 @@ func (p *scriptRun) checkMetadata() string {
 			may = map[model.ValueID]bool{o.op.Value: true}
 		case o.op.Kind == model.DBPost:
 			may[o.op.Value] = true
-		case o.op.Kind == model.DBHead && o.op.Name == workload.NodeContainer && o.op.Status/100 == 2 && !may[o.op.SeenPost]:
+		case o.op.Kind == model.DBHead && o.op.Name == nodeContainer && o.op.Status/100 == 2 && !may[o.op.SeenPost]:
 			return "the metadata is not from the last acknowledged POST or a later one: " + o.op.String()
 		}
 	}

@@ -6,12 +6,11 @@ import (
 	"apus/impl/swift"
 	"apus/sim/engine"
 	"apus/sim/model"
-	"apus/sim/workload"
 )
 
 // scriptStep is one request of the script.
 type scriptStep struct {
-	subject         workload.NodeSubject
+	subject         subject
 	op              model.NodeOp
 	update          updateMode
 	required        bool // later steps depend on it, so retry on failure
@@ -35,11 +34,11 @@ const (
 // crashScript returns a fixed script with every kind of request that changes the state of a
 // storage node.
 func crashScript() []scriptStep {
-	const objects, rows, containers, accounts = workload.NodeObjects, workload.NodeRows, workload.NodeContainers, workload.NodeAccounts
+	const objects, rows, containers, accounts = ofObjects, ofRows, ofContainers, ofAccounts
 	far := engine.Epoch.Unix() + 1000*24*3600
 	steps := []scriptStep{
-		{subject: accounts, op: model.NodeOp{Kind: model.DBPut, Name: workload.NodeAccount}, required: true},
-		{subject: containers, op: model.NodeOp{Kind: model.DBPut, Name: workload.NodeContainer}, required: true},
+		{subject: accounts, op: model.NodeOp{Kind: model.DBPut, Name: nodeAccount}, required: true},
+		{subject: containers, op: model.NodeOp{Kind: model.DBPut, Name: nodeContainer}, required: true},
 		{subject: objects, op: model.NodeOp{Kind: model.NodePut, Name: "o1"}, update: updateReachable},
 		{subject: objects, op: model.NodeOp{Kind: model.NodeHashes, Name: "o1"}},
 		{subject: objects, op: model.NodeOp{Kind: model.NodePut, Name: "o1"}, update: updateReachable},
@@ -72,7 +71,7 @@ func crashScript() []scriptStep {
 		{subject: rows, op: model.NodeOp{Kind: model.RowPut, Name: "r3"}},
 		{subject: rows, op: model.NodeOp{Kind: model.RowPut, Name: "r4"}},
 		{subject: rows, op: model.NodeOp{Kind: model.RowPut, Name: "r5"}, concurrent: true},
-		{subject: containers, op: model.NodeOp{Kind: model.DBPost, Name: workload.NodeContainer}},
+		{subject: containers, op: model.NodeOp{Kind: model.DBPost, Name: nodeContainer}},
 		{subject: rows, op: model.NodeOp{Kind: model.RowMerge, Name: "r1"}},
 		{subject: rows, op: model.NodeOp{Kind: model.RowList}},
 		{subject: containers, op: model.NodeOp{Kind: model.DBPut, Name: "d"}},
@@ -100,7 +99,7 @@ const (
 // scriptValue returns the value of the n-th write.
 func scriptValue(n int, large bool) model.ValueID {
 	for client := 0; ; client++ {
-		if v := model.NewValueID(1, client, n); !large || workload.NodeSize(v, maxScriptBody) > maxLogged {
+		if v := model.NewValueID(1, client, n); !large || valueSize(v) > maxLogged {
 			return v
 		}
 	}
@@ -115,14 +114,14 @@ func scriptTimestamp(n int) string {
 // scriptReads returns reads of everything that the script touches.
 func scriptReads() []scriptStep {
 	var out []scriptStep
-	read := func(s workload.NodeSubject, kind model.NodeKind, names ...model.Name) {
+	read := func(s subject, kind model.NodeKind, names ...model.Name) {
 		for _, n := range names {
 			out = append(out, scriptStep{subject: s, op: model.NodeOp{Kind: kind, Name: n}})
 		}
 	}
-	read(workload.NodeObjects, model.NodeGet, "o1", "o2", "o3", "o4", "o5", "o6")
-	read(workload.NodeRows, model.RowList, "")
-	read(workload.NodeContainers, model.DBHead, workload.NodeContainer, "d")
-	read(workload.NodeAccounts, model.DBHead, workload.NodeAccount, "AUTH_other")
+	read(ofObjects, model.NodeGet, "o1", "o2", "o3", "o4", "o5", "o6")
+	read(ofRows, model.RowList, "")
+	read(ofContainers, model.DBHead, nodeContainer, "d")
+	read(ofAccounts, model.DBHead, nodeAccount, "AUTH_other")
 	return out
 }

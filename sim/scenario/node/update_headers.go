@@ -8,7 +8,6 @@ import (
 	"apus/sim/check"
 	"apus/sim/cluster"
 	"apus/sim/model"
-	"apus/sim/workload"
 )
 
 // updateHeaders adds the headers with which a proxy directs the updates of the object's
@@ -21,7 +20,7 @@ func updateHeaders(c *cluster.Cluster, h http.Header, o *model.NodeOp) {
 	}
 	h.Set("X-Container-Host", node.IP+":6201")
 	h.Set("X-Container-Device", node.Devices[0])
-	h.Set("X-Container-Partition", partition(workload.NodeAccount, workload.NodeContainer))
+	h.Set("X-Container-Partition", partition(nodeAccount, nodeContainer))
 	if o.DeleteAt == 0 {
 		return
 	}
@@ -36,7 +35,7 @@ func updateHeaders(c *cluster.Cluster, h http.Header, o *model.NodeOp) {
 // the object's hash modulo 100. This spreads a day's rows over 100 containers.
 func queueContainer(c *cluster.Cluster, object string, at int64) string {
 	const day, spread = 86400, 100
-	hash := c.Hasher().Hash(swift.Path{Account: workload.NodeAccount, Container: workload.NodeContainer, Object: object})
+	hash := c.Hasher().Hash(swift.Path{Account: nodeAccount, Container: nodeContainer, Object: object})
 	shard := int64(0)
 	for _, b := range hash {
 		shard = (shard<<8 + int64(b)) % spread

@@ -60,7 +60,7 @@ func TestConditionalWrites(t *testing.T) {
 	t.Run("random", func(t *testing.T) { harness.RunSeeds(t, 10, 40, nil, runCounters) })
 	t.Run("relink", func(t *testing.T) {
 		before := rare.LinkedOnDemand.Hits()
-		harness.RunSeeds(t, 2, 16, map[string]string{harness.RelinkOption: "on"}, runCounters)
+		harness.RunSeeds(t, 2, 16, map[string]string{relinkOption: "on"}, runCounters)
 		// Three seeds in five hit the mark, so fewer seeds could miss it by chance.
 		if !testing.Short() && os.Getenv(harness.SeedsVariable) == "" && rare.LinkedOnDemand.Hits() == before {
 			t.Errorf("the coverage mark %s was not hit", rare.LinkedOnDemand.Name)
@@ -162,7 +162,10 @@ func (r *counterRun) run(ctx context.Context) (err error) {
 		rng := r.world.Stream(fmt.Sprint("client ", i))
 		clients.Go(func() { r.runClient(ctx, over, i, rng) })
 	}
-	increase := harness.StartIncrease(ctx, r.world, r.c, counterFaultTime/10)
+	var increase *harness.Increase
+	if rng := r.world.Stream("relink"); rng.IntN(4) == 0 || r.world.Options[relinkOption] == "on" {
+		increase = harness.NewIncrease(ctx, r.world, r.c, counterFaultTime/10, rng.IntN(4) == 0)
+	}
 	if err = r.injectFaults(ctx); err == nil {
 		err = increase.Await(r.report)
 	} else {
@@ -367,3 +370,6 @@ func (r *counterRun) finish(ctx context.Context) error {
 	}
 	return nil
 }
+
+// relinkOption makes every seed increase the partition power.
+const relinkOption = "relink"
