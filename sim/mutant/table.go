@@ -118,9 +118,12 @@ func responseSelectionBugs() []Mutant {
 			},
 		}, {
 			Name:     "full-disks-not-read",
-			Bug:      "a node whose disk is full is not used for reads",
+			Bug:      "a read asks the handoffs before a primary whose disk is full",
 			Scenario: "random", Options: withPlan(fullDisks, "consistency=eventual features=swift"), Property: "disks/shunned",
-			Edits: []Edit{{"impl/proxy/fanout/limiter.go", "	if method == http.MethodGet || method == http.MethodHead {\n", "	if method != http.MethodHead {\n"}},
+			Edits: []Edit{
+				{"impl/proxy/fanout/limiter.go", "	if method == http.MethodGet || method == http.MethodHead {\n", "	if method != http.MethodHead {\n"},
+				{"impl/proxy/fanout/nodes.go", "needed && i >= 0 && len(n.mu.first) == 0 {", "needed && i >= 0 && len(n.mu.first) == 0 && !isRead(n.Method) {"},
+			},
 		},
 	}
 }

@@ -189,6 +189,7 @@ func (e *exchange) checkReplicas(alone bool) {
 	blame, blamed := r.replicas.errors[tag]
 	r.replicas.mu.Unlock()
 	e.checkTombstones(changes)
+	e.checkAbsence(rec, reads)
 	if alone && r.outages.deliverResponses(e.begun) {
 		e.checkSelection(rec, reads)
 	}

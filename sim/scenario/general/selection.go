@@ -44,7 +44,6 @@ func (e *exchange) checkSelection(rec *reference.Record, reads []replicaRead) {
 		}
 	}
 	if len(found) == 0 {
-		e.checkAbsence(rec, reads)
 		return
 	}
 	fail := func(format string, args ...any) {
@@ -102,13 +101,20 @@ func (e *exchange) checkFullPrimariesAreAsked(rec *reference.Record, reads []rep
 	}
 }
 
-// checkAbsence reports a GET that gets 404 although only handoffs that know nothing of the object have said so.
+// checkAbsence reports a GET that gets 404 although only handoffs that know nothing of the object have said so. Unlike
+// checkSelection, it also applies if responses were lost.
 func (e *exchange) checkAbsence(rec *reference.Record, reads []replicaRead) {
-	primaries := e.primariesOfPlainGet(rec, reads[0].object)
-	hasEvidence := func(read replicaRead) bool {
-		return read.status == http.StatusNotFound && (slices.Contains(primaries, read.node) || !read.at.IsZero())
+	g := e.bucket.generator
+	mayNeedOtherObjects := g.has(multipart) || g.has(lifecycle)
+	if rec.Result.Status != http.StatusNotFound || len(reads) == 0 || g.cfg.Strong || mayNeedOtherObjects {
+		return
 	}
-	if primaries != nil && rec.Result.Status == http.StatusNotFound && !slices.ContainsFunc(reads, hasEvidence) {
+	primaries := e.primariesOfPlainGet(rec, reads[0].object)
+	isEvidence := func(read replicaRead) bool {
+		missing := read.status == http.StatusNotFound || read.status == http.StatusPreconditionFailed
+		return missing && (slices.Contains(primaries, read.node) || !read.at.IsZero())
+	}
+	if primaries != nil && !slices.ContainsFunc(reads, isEvidence) {
 		e.bucket.violate("copies/order", "%v, although no primary has reported it as missing, and no handoff has a tombstone", rec)
 	}
 }
