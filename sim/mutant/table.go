@@ -102,7 +102,7 @@ func responseSelectionBugs() []Mutant {
 		}, {
 			Name:     "handoff-404-counts",
 			Bug:      "handoffs that never had the object outvote primaries that do not respond (#1833612)",
-			Scenario: "cases", Options: options("mode=beyond consistency=eventual features=swift cases=requests code=2+4"),
+			Scenario: "random", Options: withPlan(silentPrimaries, "consistency=eventual features=swift code=2+4"), Property: "copies/order",
 			Edits: []Edit{{
 				"impl/proxy/fanout/selector.go",
 				"\tif node.Handoff && (status >= 500 || isMiss(status)) && stamp.IsZero() {\n",
@@ -139,6 +139,15 @@ func withPlan(plan, hints string) map[string]string {
 const fullDisks = `at 8s for 30s disk-full node1/d1
 at 8s for 30s disk-full node2/d1
 at 8s for 30s disk-full node3/d1
+`
+
+// silentPrimaries is a fault plan beyond the fault budget. Of seven nodes, it leaves two. For some objects no primary
+// responds, but handoffs do.
+const silentPrimaries = `at 8s for 30s kill node1/object
+at 8s for 30s kill node2/object
+at 8s for 30s kill node3/object
+at 8s for 30s kill node4/object
+at 8s for 30s kill node5/object
 `
 
 // failingFsync is a fault plan beyond the fault budget. Within the budget a quorum of nodes

@@ -50,7 +50,7 @@
 // # Fault plans
 //
 // With a plan or a profile, the clients of four buckets work for 40 seconds, for the duration of the flag --for, or until
-// the plan ends. Some of them disconnect in the middle of a request, unless the profile is calm. Every five seconds, one
+// the plan ends. A client that gets no response waits for two minutes, so that its request has ended. Every five seconds, one
 // kind of daemon makes a pass on all nodes. A short run also has the operator's task, and then ends with the repair.
 //
 // The plan's times count from the start of those clients. Its machines are node1 to node4, each with the device d1 and the

@@ -178,7 +178,7 @@ func (r *run) settlePlan() error {
 func (r *run) runPlannedPhase(ctx context.Context, number int) error {
 	rng := r.stream(faultsStream(number))
 	p := &phase{number: number, first: true, victim: pick(rng, r.cluster.Nodes()...).Name}
-	if r.mode != calm {
+	if r.mode != calm { // only in the late turns: a client that has disconnected waits for minutes, and would miss the plan
 		p.messages = []message.Fault{{Effect: message.Disconnect}}
 	}
 	var sweeps []sweep
@@ -251,7 +251,7 @@ func (r *run) drawPlannedScripts(p *phase) (clients []plannedClient) {
 			b := r.buckets[i]
 			g := b.generator
 			g.rng, g.lossy = r.stream(scriptStream(i, p.number)), false
-			clients = append(clients, plannedClient{b, begins, g.script(turns, 0, p.messages)})
+			clients = append(clients, plannedClient{b, begins, g.script(turns, 0, nil)})
 			p.scripts[b] = append(make([][]round, turnsPerPhase), g.script(lateTurns, 0, p.messages)...)
 		}
 	}

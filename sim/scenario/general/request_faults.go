@@ -66,8 +66,6 @@ func (g *generator) disturb(s *step, faults []message.Fault) {
 		s.Alternate = s.Alternate || s.Swift && s.Kind == reference.Put // no length shows that a chunked body is cut short
 	case !s.Kind.Reads() && subRequests(s.Kind, g.state.Versioning != "") > 4 && g.oneIn(6): // the proxy must finish what it has begun
 		s.faults = []message.Fault{g.aim(message.Fault{Effect: message.Disconnect, Writes: true, Replicas: pick(g.rng, 0, 1)}, s.Kind)}
-	case downloads && loses(faults, replicas) && g.oneIn(4): // only handoffs respond
-		s.faults = []message.Fault{{Effect: message.Lose, Replicas: replicas, Server: daemon.ObjectServer}}
 	case downloads && loses(faults, 1) && g.oneIn(2):
 		g.truncate(s, faults)
 	case !s.Kind.Reads() && loses(faults, 2) && g.oneIn(4):
