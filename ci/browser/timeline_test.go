@@ -21,9 +21,9 @@ func TestFirstScreen(t *testing.T) {
 	p := open(t, failingRun)
 	p.screenshot("first-screen.png")
 	assert.Regexp(t, `^FAIL: `, p.text("h1"))
-	assert.Contains(t, p.text("#reasons"), "The cluster acknowledged a write to an object and has lost it.")
+	assert.Contains(t, p.text("#reasons"), "An upload succeeded although too few nodes have stored it.")
 	p.holds(`["h1", "#reasons b", "#legend", "#chart"].every(s => inWindow(document.querySelector(s)))`)
-	assert.Subset(t, eval[[]string](p, `lanes.map(l => l.name)`), []string{"violations", "client 0", "proxy1", "node1"})
+	assert.Subset(t, eval[[]string](p, `lanes.map(l => l.name)`), []string{"violations", "proxy1", "node1"})
 	p.holds(`highlighted(` + blamed + `)`)
 	p.holds(`[...chosen].some(b => b.c === "served" && b.l === "PUT 500" && highlighted(b))`)
 	p.holds(`pixels(0, topOf(` + blamed + `), gutter, row).some(color => color < "#80" && color.endsWith("ff"))`) // the name of its lane

@@ -160,7 +160,7 @@ func (b *Bucket) Do(ctx context.Context, op reference.Op, d Delivery) []*referen
 			send = c.bulkDelete
 		}
 		for i, result := range send() {
-			records = append(records, &reference.Record{Op: op.Batch[i], Result: result, Start: c.start, End: b.Now()})
+			records = append(records, &reference.Record{Op: op.Batch[i], Result: result, Txn: c.txn, Start: c.start, End: b.Now()})
 		}
 		return records
 	}
@@ -169,7 +169,7 @@ func (b *Bucket) Do(ctx context.Context, op reference.Op, d Delivery) []*referen
 		send = (*call).useConsole
 	}
 	result := send(c)
-	return []*reference.Record{{Op: op, Result: result, Start: c.start, End: b.Now(), Form: c.form}}
+	return []*reference.Record{{Op: op, Result: result, Txn: c.txn, Start: c.start, End: b.Now(), Form: c.form}}
 }
 
 // call is an operation in progress.
@@ -179,7 +179,8 @@ type call struct {
 	ctx   context.Context
 	op    *reference.Op
 	start time.Time
-	form  bool // it has been sent as PostObject
+	form  bool   // it has been sent as PostObject
+	txn   string // the transaction ID of its last response
 }
 
 type request struct {
@@ -271,6 +272,7 @@ func (c *call) send(r *request) *response {
 		return &response{header: http.Header{}}
 	}
 	defer resp.Body.Close()
+	c.txn = resp.Header.Get("X-Trans-Id")
 	text, err := io.ReadAll(c.pause(resp.Body, resp.ContentLength))
 	return c.parse(resp, string(text), err)
 }

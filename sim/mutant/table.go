@@ -79,6 +79,8 @@ func quorumBugs() []Mutant {
 			"impl/proxy/fanout/quorum.go",
 			"\tout := Best(results, swift.WriteQuorum(len(results)), ",
 			"\tout := Best(results, swift.WriteQuorum(len(results))-1, ",
+		}, { // the assertion would end the run before a client gets the response
+			"impl/proxy/fanout/invariants.go", "2*countClass(p.results, 2) >= p.n,", "p.n > 0,",
 		}},
 	})
 }

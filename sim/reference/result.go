@@ -67,6 +67,7 @@ const (
 type Record struct {
 	Op
 	Result     Result
+	Txn        string    // the transaction ID of the response, for the timeline
 	Start, End time.Time // on the clients' wall clock, which the proxies share
 	Health     Health
 	// Interrupted reports a fault that can end the request in any state of health: a sub-request

@@ -28,7 +28,7 @@ func requestsOf(in Input) []request {
 	}
 	for i, r := range in.Requests {
 		out = append(out, request{client: r.Client, path: r.Path,
-			At: r.Start, End: r.End, Class: Class(r.outcome()), Label: label(r.Kind, r.Status), Text: r.Text, Op: i})
+			At: r.Start, End: r.End, Class: Class(r.outcome()), Label: label(r.Kind, r.Status), Text: r.Text, Txn: r.Txn, Op: i})
 	}
 	return out
 }
@@ -43,6 +43,7 @@ type Request struct {
 	Start      time.Duration `json:"start"`
 	End        time.Duration `json:"end"`
 	Text       string        `json:"text"`
+	Txn        string        `json:"txn,omitempty"`
 }
 
 // RequestsArtifact is the artifact of a run that holds its requests, by number.

@@ -200,13 +200,22 @@ func (b *bucket) record(rec *reference.Record, begun time.Duration, client int, 
 	b.numbers[rec] = len(r.requests)
 	r.requests = append(r.requests, trace.Request{
 		Client: client, Path: b.Name, Kind: string(rec.Kind), Status: rec.Result.Status, Indefinite: rec.Result.Indefinite(),
-		Start: begun, End: begun + rec.End.Sub(rec.Start), Text: b.Name + " " + rec.String() + remark,
+		Start: begun, End: begun + rec.End.Sub(rec.Start), Text: b.Name + " " + rec.String() + remark, Txn: rec.Txn,
 	})
 }
 
-// violate reports a violation in the bucket, with its history, unless the run has failed already.
+// violate reports a violation in the bucket, with its history, unless the run has failed already. The timeline points to
+// the requests whose records are among args.
 func (b *bucket) violate(check, format string, args ...any) {
-	if !b.run.failed() {
-		b.run.addViolation(engine.Violation{Check: check, Path: b.Name, At: b.run.world.Now(), Message: b.Name + ": " + fmt.Sprintf(format, args...), Detail: b.story()})
+	if b.run.failed() {
+		return
 	}
+	v := engine.Violation{Check: check, Path: b.Name, At: b.run.world.Now(), Message: b.Name + ": " + fmt.Sprintf(format, args...), Detail: b.story()}
+	for _, arg := range args {
+		rec, _ := arg.(*reference.Record)
+		if number, recorded := b.numbers[rec]; recorded {
+			v.Ops = append(v.Ops, number)
+		}
+	}
+	b.run.addViolation(v)
 }
