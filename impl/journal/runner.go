@@ -148,8 +148,8 @@ func (r *Runner) status() Status {
 	return r.mu.status
 }
 
-// renew extends the lease by writing the status, and publishes a new report. It returns an error only if another proxy
-// has taken the lease, and logs any other failure of the write.
+// renew extends the lease by writing the status, and publishes a new report. It returns an error only if the lease must
+// be presumed lost, and logs any other failure of the write.
 func (r *Runner) renew(ctx context.Context) error {
 	report, _, err := r.journal.report(ctx, r.Target)
 	if err == nil {

@@ -101,9 +101,12 @@ type keyHistory struct {
 	plain swift.Timestamp
 }
 
-// advance moves the scan past the row of a version. If the pass has removed that version, it can no longer check that the
-// row was not stale. Such a row therefore does not count as a newer version, and it can only postpone the time from which
-// the next version counts as noncurrent.
+// advance records that the scan has passed a version. Versions are listed newest first, so the next one normally became
+// noncurrent when this one was created.
+//
+// removed means that the pass has deleted the version or could not find it. The pass cannot read such a version to confirm
+// its listing row, which may be stale. So the version does not count as a retained newer version, and its creation time is
+// used only if that delays the next version's expiry.
 func (h *keyHistory) advance(id string, created time.Time, removed bool) {
 	h.rows++
 	if !removed {

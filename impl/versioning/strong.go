@@ -204,7 +204,8 @@ func (s *strongRequest) decide(ctx context.Context, op decision.Op) (decision.Ou
 // an error response if the operation was refused or has failed. verify, if not nil, is called after each decision and
 // before its commit, and aborts the write by returning an error.
 func (s *strongRequest) commit(ctx context.Context, op decision.Op, verify func(context.Context) error) (decision.Outcome, *web.Response) {
-	if op.Kind != decision.Repair { // nothing refuses the steps that follow the commit
+	// A Repair is not the client's write, and needs no permit. A read starts it if the key's link points to a missing version.
+	if op.Kind != decision.Repair {
 		if denial := s.req.CheckPermit(); denial != nil {
 			return decision.Outcome{}, denial
 		}

@@ -35,7 +35,7 @@ func Name(key string, id swift.Timestamp) string {
 	return Prefix(key) + id.Inverted().Internal()
 }
 
-// ParseName is the inverse of Name. It returns false for any other name.
+// ParseName is the inverse of Name. It returns false unless name consists of a key and a timestamp in that form.
 func ParseName(name string) (key string, id swift.Timestamp, ok bool) {
 	parts := strings.Split(name, swift.Reserved)
 	if len(parts) != 3 || parts[0] != "" {
