@@ -50,7 +50,8 @@
 // # Fault plans
 //
 // With a plan or a profile, the clients of four buckets work for 40 seconds, for the duration of the flag --for, or until
-// the plan ends. A client that gets no response waits for two minutes, so that its request has ended. Every five seconds, one
+// the plan ends. A client that gets no response within ten seconds waits for two minutes, so that its request has
+// ended, and so may miss later faults. Every five seconds, one
 // kind of daemon makes a pass on all nodes. A short run also has the operator's task, and then ends with the repair.
 //
 // The plan's times count from the start of those clients. Its machines are node1 to node4, each with the device d1 and the
@@ -242,8 +243,8 @@
 //     has overwritten it while versioning was suspended, or a write that was not acknowledged and has been replaced in turn.
 //   - No run uses rsync, nested manifests, or bucket policies with conditions on tags, locks,
 //     listings or preconditions.
-//   - No response is checked if a fault plan puts a proxy's clock off by more than three seconds, or in an eventually
-//     consistent policy at all. The proxies have no cache during a plan with faults.
+//   - No response is checked if a fault plan puts a proxy's clock off by more than three seconds, or by any amount
+//     if a policy is eventually consistent. The proxies have no cache during a plan with faults.
 //   - While a plan impairs a proxy, the client or Keystone, any request may fail, also at the other proxy.
 //   - Clients use Keystone's tokens only while no node has a fault.
 //   - Object ownership, quotas, Swift's forms, static websites and archive extraction have only scripted checks of

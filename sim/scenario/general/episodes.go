@@ -132,7 +132,8 @@ func (g *generator) readsAfter(r round, faults []message.Fault) (rounds []round)
 	return rounds
 }
 
-// readsAroundExpiry draws reads of an object that has just got shortExpiry, from shortly before it expires until some seconds after.
+// readsAroundExpiry draws reads of an object that has just got shortExpiry, in the first seconds after it has expired.
+// Some episodes also have a read before.
 func (g *generator) readsAroundExpiry(key string) (rounds []round) {
 	wait := shortExpiry - time.Duration(g.rng.Int64N(int64(2*time.Second)))
 	for range 5 {

@@ -191,7 +191,7 @@ func (r *run) runPlannedPhase(ctx context.Context, number int) error {
 			return err
 		}
 	}
-	clients := r.drawPlannedScripts(p)
+	clients := r.preparePlannedClients(ctx, p)
 	events := slices.DeleteFunc(slices.Clone(r.plan.events), func(e plan.Event) bool { return !r.world.Part("fault: " + e.String()) })
 
 	start := time.Now()
@@ -236,9 +236,9 @@ type plannedClient struct {
 	turns  [][]round
 }
 
-// drawPlannedScripts draws the scripts of a planned phase. A long plan gets new buckets after each planLength, because
-// failed writes leave ever more states in which a bucket can be.
-func (r *run) drawPlannedScripts(p *phase) (clients []plannedClient) {
+// preparePlannedClients creates the buckets of a planned phase, and draws their scripts. A long plan gets new buckets after
+// each planLength, because failed writes leave ever more states in which a bucket can be.
+func (r *run) preparePlannedClients(ctx context.Context, p *phase) (clients []plannedClient) {
 	p.scripts = map[*bucket][][]round{}
 	atOnce := len(r.buckets)
 	for begins := time.Duration(0); begins < r.plan.length; begins += planLength {
@@ -251,6 +251,9 @@ func (r *run) drawPlannedScripts(p *phase) (clients []plannedClient) {
 			b := r.buckets[i]
 			g := b.generator
 			g.rng, g.lossy = r.stream(scriptStream(i, p.number)), false
+			for _, rd := range g.drainQueue() { // if a fault prevented the creation, all later requests would get 404
+				b.play(ctx, b.enabled(rd))
+			}
 			clients = append(clients, plannedClient{b, begins, g.script(turns, 0, nil)})
 			p.scripts[b] = append(make([][]round, turnsPerPhase), g.script(lateTurns, 0, p.messages)...)
 		}

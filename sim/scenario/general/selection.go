@@ -102,7 +102,7 @@ func (e *exchange) checkFullPrimariesAreAsked(rec *reference.Record, reads []rep
 }
 
 // checkAbsence reports a GET that gets 404 although only handoffs that know nothing of the object have said so. Unlike
-// checkSelection, it also applies if responses were lost.
+// checkSelection, it also applies if responses were lost. It then counts them as if the proxy had received them.
 func (e *exchange) checkAbsence(rec *reference.Record, reads []replicaRead) {
 	g := e.bucket.generator
 	mayNeedOtherObjects := g.has(multipart) || g.has(lifecycle)
