@@ -522,3 +522,16 @@ func TestPolicyOfForms(t *testing.T) {
 		}
 	})
 }
+
+// An auth filter that allows no overrides decides anew about the sub-requests of an operation that a policy has allowed.
+func TestDenyAppliesBehindLinkWithoutOverrides(t *testing.T) {
+	w := newWorldWithAuth(t, strings.Replace(users, "[filter:auth]", "[filter:auth]\nallow_overrides = false", 1), anySignature)
+	w.ok("PUT", "/bucket", "")
+	w.ok("PUT", "/bucket/o", "data")
+	w.ok("PUT", "/bucket/secret", "data")
+	w.nativePut("tester", "bucket/link", "", "X-Symlink-Target", "bucket/secret")
+	w.Set("bucket", "X-Container-Read", "test:guest")
+	w.putPolicy(rule("Allow", "GetObject") + "," + keyRule("Deny", "GetObject", "secret"))
+	w.wantStatus(http.StatusOK, "guest", "GET", "/bucket/o", "")
+	w.wantStatus(http.StatusForbidden, "guest", "GET", "/bucket/link", "")
+}

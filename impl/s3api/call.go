@@ -93,7 +93,8 @@ func (c *call) request(method, container, object string) *web.Request {
 	r := c.client.Sub(method, "", source)
 	if c.trusted {
 		r = c.client.PreAuthorized(method, "", source)
-		r.Authorize = c.subrequests.authorizerFor(c)
+		r.Gate = c.client.Gate // for an auth filter that allows no overrides
+		r.DecideWithoutGate(c.subrequests.authorizerFor(c))
 	}
 	r.Logged = c.client.Logged && !c.logSubrequests
 	r.SetSwift("v1", swift.Path{Account: c.account(), Container: container, Object: object})

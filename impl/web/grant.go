@@ -14,7 +14,8 @@ type Grant struct {
 	// [Request.CheckAccess] or [Request.Denial]. A sub-request keeps it unless created with PreAuthorized.
 	Authorize Authorizer
 	// Gate applies policies and Object Lock. s3api sets it before the auth filter runs, and Decide then makes it
-	// part of Authorize. In a pipeline without s3api, the iam filter sets it for its own users.
+	// part of Authorize. In a pipeline without s3api, the iam filter sets it for its own users. A filter that changes
+	// Gate after the auth filter has run must then call Decide(Authorize).
 	Gate Gate
 	// AuthorizeOverride is set together with Authorize by a filter that makes its own
 	// decision, such as tempurl. Auth filters then pass the request through, unless configured
@@ -81,6 +82,16 @@ func withGate(gate Gate, sender any, authorize Authorizer) Authorizer {
 		req.Owner, req.ownerByOverride = false, byOverride
 		denial := gate(ctx, req, sender, authorize)
 		req.Owner, req.gated = req.Owner || byOverride, denial == nil
+		return denial
+	}
+}
+
+// DecideWithoutGate sets Authorize to an authorizer that applies policies and Object Lock by itself. Gate then runs only
+// if an auth filter replaces that authorizer.
+func (g *Grant) DecideWithoutGate(authorize Authorizer) {
+	g.Authorize = func(ctx context.Context, req *Request) *Response {
+		denial := authorize(ctx, req)
+		req.gated = denial == nil
 		return denial
 	}
 }
