@@ -120,7 +120,7 @@ var (
 )
 
 // namesNoRole reports whether RoleArn only fills a parameter that the client insists on, so that the caller wants a
-// session with its own rights. That is true of an empty value, of a placeholder such as arn:xxx:xxx:xxx:xxxx, and of a
+// session with its own rights. That is true of an empty value, of an ARN whose fields consist only of the letter x, and of a
 // dummy with a 12-digit account, such as arn:aws:iam::123456789012:role/any.
 //
 // A misspelled or deleted role must not give the caller's own rights. An ARN is therefore a dummy only if its account

@@ -107,7 +107,7 @@ func (l *lane) postpone(failed task, others []task) {
 	}
 }
 
-// IsTransient reports whether an error means that the source or the destination is unavailable or full for now, as
+// IsTransient reports whether an error means that the source or the destination is temporarily unavailable or full, as
 // opposed to a refusal of one particular version.
 func IsTransient(err error) bool {
 	return s3.IsTransient(err) || s3.Status(err) == http.StatusInsufficientStorage || errors.As(err, new(*rows.StatusError))
