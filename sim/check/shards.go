@@ -276,12 +276,6 @@ func (j *healedChecker) checkRoot(d *Database, all map[swift.Path][]*Database, f
 	}
 }
 
-// replicaID identifies one replica of a database.
-type replicaID struct {
-	path   swift.Path
-	device model.Device
-}
-
 // ShardProgress records the steps of sharding that the disks have shown. A sharder takes only a few
 // in one pass: it creates or deletes a shard range, or cleaves one in its own replica.
 type ShardProgress map[shardStep]bool
