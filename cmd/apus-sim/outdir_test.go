@@ -37,8 +37,7 @@ func TestRefusedJobLeavesTheOutputAlone(t *testing.T) {
 		"shrink 1 --scenario real-cases -o vary=x":            `the option vary has "x"`,
 		"run --scenario real-races -o encryption=nope":        `the option encryption is "nope"`,
 		"run --scenario real-races -o match=[":                `the option match has "["`,
-		"run --scenario real-random --for 3s":                 "--for 3s: must be at least 4s",
-		"run --scenario real-random --for 1000h":              "--for 1000h0m0s: must be at most 24h",
+		"run --scenario real-random --for 1000h":              "would last 1000h0m0s, but the limit is 1h0m0s",
 		"run --scenario selects -o match=two":                 `the option match is "two", which selects nothing`,
 		"replay 1 --scenario selects -o parts=two":            "the option parts selects nothing",
 	} {
