@@ -103,7 +103,7 @@ func translateHeader(name, value string) (to, v string) {
 }
 
 // userMetaName returns the S3 name of a user metadata header, given Swift's name in lower case. Underscores are stored as
-// "=5f", so "x-object-meta-a=5fb" becomes "x-amz-meta-a_b".
+// "=5f", so "x-object-meta-a=5fb" becomes x-amz-meta-a_b.
 func userMetaName(lower string) string {
 	return strings.ToLower(amzMeta) + strings.ReplaceAll(lower[len(objectMeta):], "=5f", "_")
 }
