@@ -51,8 +51,8 @@
 //
 // With a plan or a profile, the clients of four buckets work for 40 seconds, for the duration of the flag --for, or until
 // the plan ends. A client that gets no response within ten seconds waits for two minutes, so that its request has
-// ended, and so may miss later faults. Every five seconds, one
-// kind of daemon makes a pass on all nodes. A short run also has the operator's task, and then ends with the repair.
+// ended, and so may miss later faults. Every five seconds, one kind of daemon makes a pass on all nodes. A short run also
+// has the operator's task, and then ends with the repair.
 //
 // The plan's times count from the start of those clients. Its machines are node1 to node4, each with the device d1 and the
 // processes account, container and object, and proxy1, proxy2 and client1. Some seeds have more nodes, and
