@@ -29,17 +29,18 @@ func TestRefusedJobLeavesTheOutputAlone(t *testing.T) {
 	dir := runShard(t, "--scenario violates --seeds 2")
 	before := readTree(t, dir)
 	for line, want := range map[string]string{
-		"run --scenario real-cases -o mode=nope -o code=nope": `; the option mode is "nope"; use one of calm`,
-		"run --scenario real-cases -o mode=backend":           "the scenario sets length=small",
-		"run --scenario real-cases -o case=99":                `the option case is "99"; seed 1 has the cases 1 to`,
-		"replay 2 --scenario real-cases -o cases=nope":        `the option cases is "nope"`,
-		"explain 1 --scenario real-cases -o features=nope":    `the option features has "nope"`,
-		"shrink 1 --scenario real-cases -o vary=x":            `the option vary has "x"`,
-		"run --scenario real-races -o encryption=nope":        `the option encryption is "nope"`,
-		"run --scenario real-races -o match=[":                `the option match has "["`,
-		"run --scenario real-random --for 1000h":              "would last 1000h0m0s, but the limit is 1h0m0s",
-		"run --scenario selects -o match=two":                 `the option match is "two", which selects nothing`,
-		"replay 1 --scenario selects -o parts=two":            "the option parts selects nothing",
+		"run --scenario real-cases -o mode=nope -o code=nope":        `; the option mode is "nope"; use one of calm`,
+		"run --scenario real-cases -o mode=backend":                  "the scenario sets length=small",
+		"run --scenario real-cases -o case=99":                       `the option case is "99"; seed 1 has the cases 1 to`,
+		"replay 2 --scenario real-cases -o cases=nope":               `the option cases is "nope"`,
+		"explain 1 --scenario real-cases -o features=nope":           `the option features has "nope"`,
+		"shrink 1 --scenario real-cases -o vary=x":                   `the option vary has "x"`,
+		"run --scenario real-races -o encryption=nope":               `the option encryption is "nope"`,
+		"run --scenario real-races -o match=[":                       `the option match has "["`,
+		"run --scenario real-random -o sharding=on -o operator=ring": "sharding=on makes sharding the operator's task",
+		"run --scenario real-random --for 1000h":                     "would last 1000h0m0s, but the limit is 1h0m0s",
+		"run --scenario selects -o match=two":                        `the option match is "two", which selects nothing`,
+		"replay 1 --scenario selects -o parts=two":                   "the option parts selects nothing",
 	} {
 		t.Run(line, func(t *testing.T) {
 			out, err := simulate(t, append(strings.Fields(line), "-j", "1", "--out", dir)...)

@@ -15,7 +15,7 @@
 //     error-limited nodes are tried again and stragglers finish.
 //  3. A zone whose durable content is damaged counts as impaired until the end of the plan.
 //  4. At most one of several proxies is impaired at a time. A single proxy is never
-//     impaired, unless Rules.LoneProxy is set.
+//     impaired.
 //  5. The clock errors of a proxy add up to at most Rules.MaxSkew. A wrong clock is not an
 //     impairment: it only changes which of two writes is newer.
 //  6. Killing, stopping or pausing a process excludes every other simultaneous fault on its
@@ -86,9 +86,8 @@ func (t Topology) String() string {
 
 // Rules are the parameters of the rules in the package documentation.
 type Rules struct {
-	Settle    time.Duration
-	MaxSkew   time.Duration
-	LoneProxy bool
+	Settle  time.Duration
+	MaxSkew time.Duration
 }
 
 // DefaultRules returns rules that suit error limiting that expires in less than ten seconds.
@@ -244,7 +243,7 @@ func (l *Ledger) checkImpairment(i Impairment) error {
 	if n.Client {
 		return nil
 	}
-	if i.Zone == 0 && l.proxies() < 2 && !l.rules.LoneProxy {
+	if i.Zone == 0 && l.proxies() < 2 {
 		return fmt.Errorf("rule 4: %s is the only proxy", i.Node)
 	}
 	for _, j := range l.impaired {

@@ -77,13 +77,8 @@ func TestLoneProxy(t *testing.T) {
 		t.Fatal(err)
 	}
 	top := append(topology()[:3:3], Node{Name: "proxy1", Processes: []string{"proxy"}})
-	r := DefaultRules()
-	if got := Check(p, top, r); len(got) != 1 || !strings.Contains(got[0], "rule 4") {
+	if got := Check(p, top, DefaultRules()); len(got) != 1 || !strings.Contains(got[0], "rule 4") {
 		t.Errorf("the only proxy may be killed: %v", got)
-	}
-	r.LoneProxy = true
-	if got := Check(p, top, r); got != nil {
-		t.Errorf("the only proxy may not be killed: %v", got)
 	}
 }
 

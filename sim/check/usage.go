@@ -50,7 +50,8 @@ func Usages(s *Seen) []Violation {
 				u.fail("counts", d, "its counts are %+v, but its rows add up to %+v", *own, *rows)
 			}
 			if d.Untold && !d.Put.IsZero() {
-				u.fail("untold", d, "it has not reported its state to the account: put at %s, deleted at %s, usage %+v", d.Put.Internal(), d.Delete.Internal(), d.Usage)
+				u.fail("untold", d, "it has not reported its state to the account: put at %s, deleted at %s, usage %+v",
+					d.Put.Internal(), d.Delete.Internal(), d.Usage)
 			}
 		}
 	}
@@ -113,7 +114,8 @@ func (d *Database) miscounts() string {
 		rows.Bytes += c.Usage.Bytes
 	}
 	if rows != d.Usage || containers != d.Containers {
-		return fmt.Sprintf("its counts are %d containers with %+v, but its rows add up to %d with %+v", d.Containers, d.Usage, containers, rows)
+		return fmt.Sprintf("its counts are %d containers with %+v, but its rows add up to %d with %+v",
+			d.Containers, d.Usage, containers, rows)
 	}
 	return ""
 }
@@ -136,14 +138,20 @@ func (u *usageChecker) checkContainerRows(d *Database) {
 			return c.alive() && row.Usage == c.AccountUsage()
 		}
 		if !slices.ContainsFunc(replicas, fits) {
-			u.fail("account", d, "for container %q it has %s; the container replicas have %s", p.Container, describeRow(row), describeDatabases(replicas))
+			u.fail("account", d, "for container %q it has %s; the container replicas have %s",
+				p.Container, describeRow(row), describeDatabases(replicas))
 		}
 	}
 }
 
 // agreeOnExistence reports whether all replicas of a container were created and deleted by the same requests.
 func agreeOnExistence(replicas []*Database) bool {
-	return !slices.ContainsFunc(replicas, func(d *Database) bool { return d.Put != replicas[0].Put || d.Delete != replicas[0].Delete })
+	for _, d := range replicas {
+		if d.Put != replicas[0].Put || d.Delete != replicas[0].Delete {
+			return false
+		}
+	}
+	return true
 }
 
 func describeRow(r *ContainerRow) string {

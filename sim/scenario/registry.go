@@ -171,6 +171,9 @@ func preset(doc, defaults string) *Entry {
 			name, value, _ := strings.Cut(pair, "=")
 			options[name] = value
 		}
+		if given[general.ShardingOption] == "on" { // that is another way to name the operator's task
+			delete(options, general.OperatorOption)
+		}
 		maps.Copy(options, w.Options)
 		w.Options = options
 		report, err := general.Run(ctx, w)

@@ -65,7 +65,8 @@ func (p *probe) check(k *keystoneSetup, outage bool) (kind, text string) {
 	case p.status/100 == 2 && p.expiredAt(p.start.Add(-clockError)):
 		return "expired", fmt.Sprintf("a token was accepted %v after its expiry", p.start.Sub(p.expires))
 	case p.status/100 == 2 && p.revokedAt(p.start.Add(-stale)):
-		return "revoked", fmt.Sprintf("a credential was accepted %v after its revocation, which is more than %v", p.start.Sub(p.revoked), stale)
+		age := p.start.Sub(p.revoked)
+		return "revoked", fmt.Sprintf("a credential was accepted %v after its revocation, which is more than %v", age, stale)
 	case p.status/100 == 2:
 	case p.status == http.StatusUnauthorized, p.status == http.StatusForbidden:
 		if late := p.end.Add(clockError); p.entitled(k) && !p.expiredAt(late) && !p.revokedAt(late) {

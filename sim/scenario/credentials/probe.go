@@ -44,7 +44,8 @@ func Probe(ctx context.Context, w *engine.World, c *cluster.Cluster) ([]engine.V
 	}
 	r.faults, r.start = r.drawFaults(w.Stream("faults of outside services")), r.now()
 	var running sync.WaitGroup
-	for i, behaviour := range []func(*client, context.Context){(*client).useCredential, (*client).useCredential, (*client).logInAndOut} {
+	behaviours := []func(*client, context.Context){(*client).useCredential, (*client).useCredential, (*client).logInAndOut}
+	for i, behaviour := range behaviours {
 		one := &client{run: r, number: i, proxy: i, rng: w.Stream(fmt.Sprint("credentials of client ", i))}
 		running.Go(func() {
 			for r.now().Sub(r.start) < probeLength {

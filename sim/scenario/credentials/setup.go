@@ -49,7 +49,8 @@ func drawSetup(rng *rand.Rand) *keystoneSetup {
 	return k
 }
 
-// AddKeystone returns cfg with Keystone beside tempauth. The seed decides on the options, and on whether there is a message broker.
+// AddKeystone returns cfg with Keystone beside tempauth. The seed decides on the options, and on whether there is
+// a message broker.
 func AddKeystone(w *engine.World, cfg cluster.Config) cluster.Config {
 	return drawSetup(w.Stream("keystone")).addTo(cfg)
 }
@@ -57,15 +58,18 @@ func AddKeystone(w *engine.World, cfg cluster.Config) cluster.Config {
 func (k *keystoneSetup) addTo(cfg cluster.Config) cluster.Config {
 	var id *identityService
 	var brokerAddr string
-	cfg.Services = append(cfg.Services, cluster.ServiceConfig{Name: KeystoneName, New: func(h *host.Host, ip string) (cluster.Service, error) {
+	newKeystone := func(h *host.Host, ip string) (cluster.Service, error) {
 		id = newIdentityService(h, ip, k)
 		return id, nil
-	}})
+	}
+	newBroker := func(h *host.Host, ip string) (cluster.Service, error) {
+		brokerAddr = ip + ":5672"
+		login := rabbitmq.Config{Username: "swift", Password: "broker-password", VirtualHost: "/"}
+		return rabbitmq.New(h.Net, brokerAddr, login), nil
+	}
+	cfg.Services = append(cfg.Services, cluster.ServiceConfig{Name: KeystoneName, New: newKeystone})
 	if k.ceilometer {
-		cfg.Services = append(cfg.Services, cluster.ServiceConfig{Name: brokerName, New: func(h *host.Host, ip string) (cluster.Service, error) {
-			brokerAddr = ip + ":5672"
-			return rabbitmq.New(h.Net, brokerAddr, rabbitmq.Config{Username: "swift", Password: "broker-password", VirtualHost: "/"}), nil
-		}})
+		cfg.Services = append(cfg.Services, cluster.ServiceConfig{Name: brokerName, New: newBroker})
 	}
 	if k.memcached {
 		cfg.Memcacheds = 1
@@ -99,8 +103,11 @@ func (k *keystoneSetup) configure(l *layout.Cluster, id *identityService, broker
 	l.Filters["authtoken"] = authtoken
 	l.Filters["keystoneauth"] = []string{prefix, "operator_roles = " + operatorRole, "project_reader_roles = " + readerRole}
 	l.Filters["s3token"] = []string{
-		login, prefix, "auth_uri = " + id.server.URL(), fmt.Sprint("http_timeout = ", timeout), fmt.Sprint("secret_cache_duration = ", seconds),
+		login, prefix, "auth_uri = " + id.server.URL(),
+		fmt.Sprint("http_timeout = ", timeout), fmt.Sprint("secret_cache_duration = ", seconds),
 		"delay_auth_decision = true", // tempauth has S3 users too
 	}
-	l.Filters["ceilometer"] = []string{prefix, "url = rabbit://swift:broker-password@" + brokerAddr + "/", "send_queue_size = 20", "ignore_projects ="}
+	l.Filters["ceilometer"] = []string{
+		prefix, "url = rabbit://swift:broker-password@" + brokerAddr + "/", "send_queue_size = 20", "ignore_projects =",
+	}
 }

@@ -165,6 +165,10 @@ func (r *run) taskNames() ([]string, error) {
 	}
 	switch shards {
 	case "on":
+		if given && list != "sharding" {
+			return nil, fmt.Errorf("the option %s is %s, but %s=on makes sharding the operator's task; remove one",
+				OperatorOption, list, ShardingOption)
+		}
 		return []string{"sharding"}, nil
 	case "off":
 		for i, name := range names {
