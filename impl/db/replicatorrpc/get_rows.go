@@ -63,7 +63,7 @@ func (s *Server) getRows(ctx context.Context, c *store.Container, call GetRows) 
 	resp := web.Text(http.StatusOK, string(text), "application/json")
 	if err != nil {
 		resp = web.NewResponse(http.StatusServiceUnavailable)
-		if hidden, herr := c.Hidden(ctx); swift.Is(err, swift.NotFound) && herr == nil && !hidden {
+		if missing, _ := c.Missing(ctx); missing && swift.Is(err, swift.NotFound) { // if that check fails, missing is false
 			resp = web.NewResponse(http.StatusNotFound)
 		} else if ctx.Err() == nil {
 			s.host.Log.Warn("Cannot read rows for the sharder", "db", c.File(), "error", err.Error())

@@ -60,7 +60,7 @@ import (
 // Database is the interface shared by account and container databases.
 type Database interface {
 	Exists(context.Context) (bool, error)
-	Hidden(context.Context) (bool, error)
+	Missing(context.Context) (bool, error)
 	Version() (v broker.Version, known bool, err error)
 	ReplicationInfo(context.Context) (*broker.ReplicationInfo, error)
 	UpdateMetadata(context.Context, broker.Metadata, *swift.Limits) error
@@ -204,11 +204,11 @@ func (s *Server) run(ctx context.Context, d Database, c *store.Container, call C
 	if exists, err := d.Exists(ctx); err != nil {
 		return nil, err
 	} else if !exists {
-		leaving, err := d.Hidden(ctx)
-		if leaving {
-			return web.NewResponse(http.StatusServiceUnavailable), nil
+		missing, err := d.Missing(ctx)
+		if missing {
+			return web.NewResponse(http.StatusNotFound), nil
 		}
-		return web.NewResponse(http.StatusNotFound), err
+		return web.NewResponse(http.StatusServiceUnavailable), err
 	}
 	var err error
 	switch call := call.(type) {

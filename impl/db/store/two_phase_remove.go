@@ -63,11 +63,25 @@ func (b *Database) RemoveLeftovers(ctx context.Context) error {
 	})
 }
 
-// Hidden reports whether a RemoveIf is in progress.
-func (b *Database) Hidden(context.Context) (bool, error) {
-	hidden := ""
-	err := b.with("Hidden", func(d *db) (err error) { hidden, err = d.hiddenFile(); return err })
-	return hidden != "", err
+// Missing reports whether the device has no replica, neither a visible one nor one that RemoveIf has hidden. It reads
+// the directory only once, because a replica can be hidden or restored between two reads.
+func (b *Database) Missing(context.Context) (bool, error) {
+	missing := false
+	err := b.with("Missing", func(d *db) error {
+		entries, err := d.pool.host.FS.ReadDir(d.dir)
+		if err != nil && !notExist(err) {
+			return err
+		}
+		want, _, _ := broker.SplitName(d.file)
+		missing = true
+		for _, e := range entries {
+			if hash, _, ok := broker.SplitName(strings.TrimSuffix(e.Name(), hiddenSuffix)); ok && hash == want {
+				missing = false
+			}
+		}
+		return nil
+	})
+	return missing, err
 }
 
 // IsHidden reports whether name is a hidden database file, which Unhide would restore.

@@ -53,9 +53,10 @@ func TestRemoveIf(t *testing.T) {
 			exists, err := c.Exists(bg)
 			require.NoError(t, err)
 			require.False(t, exists, "peers must not rely on it now")
-			hidden, err := c.Hidden(bg)
+			require.True(t, hasHiddenFile(t, c))
+			missing, err := c.Missing(bg)
 			require.NoError(t, err)
-			require.True(t, hidden)
+			require.False(t, missing, "peers must not take it for empty either")
 			require.True(t, swift.Is(c.PutObject(bg, object("b", 2)), swift.NotFound))
 			return result
 		}
@@ -225,9 +226,7 @@ func TestUnhideOfContainerThatTheMergeEmpties(t *testing.T) {
 		return false
 	})
 	require.NoError(t, err)
-	hidden, err := c.Hidden(bg)
-	require.NoError(t, err)
-	require.False(t, hidden)
+	require.False(t, hasHiddenFile(t, c))
 }
 
 // A row acknowledged just before its container is hidden is present after Unhide.
@@ -333,9 +332,17 @@ func unhideFailingAt(t *testing.T, i int64, cut disk.CutMode, sharding bool) (do
 	when := fmt.Sprintf("operation %d, sharding: %v", i, sharding)
 	require.NoError(t, c.Unhide(bg), when)
 	require.Equal(t, []string{"a", "b"}, names(t, c, broker.ListOptions{}), when)
-	hidden, err := c.Hidden(bg)
+	require.False(t, hasHiddenFile(t, c), when)
+	missing, err := c.Missing(bg)
 	require.NoError(t, err)
-	require.False(t, hidden, when)
+	require.False(t, missing, when)
 	require.NoError(t, p.Close())
 	return done
+}
+
+func hasHiddenFile(t *testing.T, c *Container) bool {
+	t.Helper()
+	var file string
+	require.NoError(t, c.with("test", func(d *db) (err error) { file, err = d.hiddenFile(); return err }))
+	return file != ""
 }
