@@ -19,7 +19,7 @@ import (
 // new ID of the receiver's replica.
 const (
 	// AcceptHeader in a response to "sync" says that the server accepts files by REPLICATE. In a response to
-	// "get_rows", it says that the server knows that call.
+	// "get_rows" and in an error, it says that the server knows the calls that apus has added.
 	AcceptHeader = "X-Backend-Accept-Database"
 	IDHeader     = "X-Backend-Database-Id"
 )

@@ -40,7 +40,9 @@ func (b *Base) replicate(run Replicate) Method {
 		}
 		resp, err := run(ctx, t.Device, t.Partition, t.Account, req)
 		if err != nil {
-			return b.Fail(req, err)
+			resp = b.Fail(req, err)
+			// A 400 or 500 without this header means that the server does not know the call, as Python Swift's may not.
+			resp.Header.Set(replicatorrpc.AcceptHeader, "yes")
 		}
 		return resp
 	}
