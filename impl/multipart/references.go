@@ -15,6 +15,7 @@ import (
 	"apus/impl/lib/atrest"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -82,12 +83,9 @@ func (u Upload) Object() swift.Path {
 	return swift.Path{Account: u.Account, Container: u.Bucket, Object: u.Key}
 }
 
-// VersionsContainer returns the name of the container with a bucket's versions.
-func VersionsContainer(bucket string) string { return "\x00versions\x00" + bucket }
-
 // version returns the path of a version of the object, as the versioning filter names it.
 func (u Upload) version(suffix string) swift.Path {
-	return swift.Path{Account: u.Account, Container: VersionsContainer(u.Bucket), Object: "\x00" + u.Key + "\x00" + suffix}
+	return swift.Path{Account: u.Account, Container: versioned.ContainerOf(u.Bucket), Object: versioned.Prefix(u.Key) + suffix}
 }
 
 // UploadOf returns the upload with an id whose manifest is an object or a version. Container is unset.
@@ -146,8 +144,8 @@ func (s *search) noncurrent(ctx context.Context) error {
 	s.refs.BucketDeleted = !exists
 	s.refs.Outlived = s.record.Generation.EndedIn(bucket)
 	_, versionErr := swift.ParseTimestamp(s.record.Version)
-	storedAsVersion, versioned := versionErr == nil, bucket.Get("X-Container-Sysmeta-Versions-Container") != ""
-	if storedAsVersion || versioned || !exists { // versions can outlast a failed DeleteBucket
+	storedAsVersion, hasVersions := versionErr == nil, bucket.Get("X-Container-Sysmeta-Versions-Container") != ""
+	if storedAsVersion || hasVersions || !exists { // versions can outlast a failed DeleteBucket
 		if err := s.versions(ctx); err != nil {
 			return err
 		}

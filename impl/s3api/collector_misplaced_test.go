@@ -19,6 +19,7 @@ import (
 	"apus/impl/multipart/collector"
 	"apus/impl/policy"
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -114,7 +115,7 @@ func TestPartsAreKeptWhileListedVersionIsOutOfReach(t *testing.T) {
 	w := newWorld(t, "key/id/1")
 	w.enableVersioning()
 	w.syncManifest("key/id/1")
-	version := w.Names(multipart.VersionsContainer(upload.Bucket))[0]
+	version := w.Names(versioned.ContainerOf(upload.Bucket))[0]
 	w.sync(upload.Object(), "newer")
 	w.store.Proxy = web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
 		if strings.HasSuffix(req.Path, version) {
@@ -163,7 +164,7 @@ func TestPartsOfMisplacedArchivedNullVersionAreKept(t *testing.T) {
 	other.enableVersioning()
 	other.syncManifest("key/id/1")
 	r := &multipart.Record{Upload: upload, State: multipart.Completed, Created: other.clock.Now()}
-	inverted, err := swift.ParseTimestamp(strings.TrimPrefix(other.Names(multipart.VersionsContainer(upload.Bucket))[0], "\x00key\x00"))
+	inverted, err := swift.ParseTimestamp(strings.TrimPrefix(other.Names(versioned.ContainerOf(upload.Bucket))[0], "\x00key\x00"))
 	require.NoError(t, err)
 	r.Timestamp = inverted.Inverted().Internal()
 	other.sync(upload.Object(), "newer")

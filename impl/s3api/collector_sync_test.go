@@ -23,6 +23,7 @@ import (
 	"apus/impl/multipart/collector"
 	"apus/impl/policy"
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 	"apus/impl/versioning/archivetest"
 	"apus/impl/web"
 )
@@ -137,7 +138,7 @@ func TestPlainVersionIsReadOnceForAllUploads(t *testing.T) {
 	w := newWorld(t)
 	w.enableVersioning()
 	w.sync(upload.Object(), "older")
-	older := "HEAD /a/^versions^bucket/" + strings.ReplaceAll(w.Names(multipart.VersionsContainer(upload.Bucket))[0], "\x00", "^")
+	older := "HEAD /a/^versions^bucket/" + strings.ReplaceAll(w.Names(versioned.ContainerOf(upload.Bucket))[0], "\x00", "^")
 	w.sync(upload.Object(), "newer")
 	finder := &multipart.Finder{Store: w.store}
 	for _, id := range []string{"first", "second"} {
@@ -221,7 +222,7 @@ func TestAbortOfOpenUploadReadsNoPlainVersion(t *testing.T) {
 		record := &multipart.Record{Upload: upload, State: state, Created: w.clock.Now()}
 		w.enableVersioning()
 		w.sync(upload.Object(), "older")
-		older := "HEAD /a/^versions^bucket/" + strings.ReplaceAll(w.Names(multipart.VersionsContainer(upload.Bucket))[0], "\x00", "^")
+		older := "HEAD /a/^versions^bucket/" + strings.ReplaceAll(w.Names(versioned.ContainerOf(upload.Bucket))[0], "\x00", "^")
 		w.sync(upload.Object(), "newer")
 		w.Log = nil
 		_, err := (&multipart.Finder{Store: w.store}).Find(t.Context(), record)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"apus/impl/middleware/filtertest"
-	"apus/impl/multipart"
 	"apus/impl/swift"
+	"apus/impl/swift/versioned"
 	"apus/impl/web"
 )
 
@@ -160,7 +160,7 @@ func TestRetriedConditionalCompleteKeepsEarlierVersion(t *testing.T) {
 			})
 			if r.collect(); reached {
 				r.wantObject("/bucket/key?versionId="+id, "part")
-			} else if n := len(r.Names(multipart.VersionsContainer("bucket"))); n != 1 {
+			} else if n := len(r.Names(versioned.ContainerOf("bucket"))); n != 1 {
 				t.Errorf("an undisturbed retry leaves %d versions", n)
 			}
 		}
@@ -258,7 +258,7 @@ func TestUnconditionalCompleteOnMinorityIsNotAcknowledged(t *testing.T) {
 			}
 			r.collect()
 			r.wantObject("/bucket/key", "part")
-			if n := len(r.Names(multipart.VersionsContainer("bucket"))); n != 1 {
+			if n := len(r.Names(versioned.ContainerOf("bucket"))); n != 1 {
 				t.Errorf("%s: %d versions", name, n)
 			}
 		})

@@ -10,7 +10,6 @@ import (
 
 	"apus/impl/client/info"
 	"apus/impl/client/metaupdate"
-	"apus/impl/multipart"
 	"apus/impl/s3/lifecycle"
 	"apus/impl/s3/s3err"
 	"apus/impl/s3/tags"
@@ -303,7 +302,7 @@ func (p *lifecyclePass) markExpiring(key, id string, expired expiryTest) (bool, 
 func (p *lifecyclePass) markVersion(key, id, header string) error {
 	post := p.call.request(http.MethodPost, p.call.bucket, key)
 	if at, err := swift.ParseTimestamp(id); err == nil { // otherwise it is not in the versions container
-		post.SetSwift("v1", versioned.Path(swiftPath(post), multipart.VersionsContainer(p.call.bucket), at))
+		post.SetSwift("v1", versioned.Path(swiftPath(post), versioned.ContainerOf(p.call.bucket), at))
 		post.Header.Set(swift.BackendAllowReservedNames, "true")
 	}
 	post.Header.Set(header, p.call.now().Internal())

@@ -11,6 +11,7 @@ import (
 	"apus/impl/multipart"
 	"apus/impl/swift"
 	"apus/impl/swift/objectlock"
+	"apus/impl/swift/versioned"
 )
 
 // Orphans are parts of one closed upload that no manifest in the account refers to.
@@ -49,7 +50,7 @@ func Audit(ctx context.Context, s *multipart.Store, account, bucket string) ([]O
 		return nil, nil
 	}
 	for _, p := range containers {
-		for _, name := range [...]string{p.Container, multipart.VersionsContainer(p.Container)} {
+		for _, name := range [...]string{p.Container, versioned.ContainerOf(p.Container)} {
 			if err := a.readManifests(ctx, swift.Path{Account: account, Container: name}); err != nil {
 				return nil, err
 			}

@@ -9,12 +9,15 @@ import (
 // containerPrefix is the name prefix of versions containers.
 const containerPrefix = swift.Reserved + "versions" + swift.Reserved
 
-// Container returns the name of a bucket's versions container. A bucket with a reserved name has none.
+// ContainerOf returns the name of a bucket's versions container. The bucket must not have a reserved name.
+func ContainerOf(bucket string) string { return containerPrefix + bucket }
+
+// Container is like ContainerOf for any container. One with a reserved name has no versions container.
 func Container(bucket string) (string, bool) {
 	if strings.Contains(bucket, swift.Reserved) {
 		return "", false
 	}
-	return containerPrefix + bucket, true
+	return ContainerOf(bucket), true
 }
 
 // BucketOf returns the bucket to which a versions container belongs. Any other name is returned unchanged.
