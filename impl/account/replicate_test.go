@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"apus/impl/db/replicatorrpc"
 	"apus/impl/web"
 )
 
@@ -72,4 +73,14 @@ func TestReplicationServer(t *testing.T) {
 		status, _, _ = do(t, s, "UPDATE /sda/0/a", ts(1))
 		require.Equal(t, 405, status, "accounts have no UPDATE")
 	}
+}
+
+// A sharder counts a server that does not know a call as one without rows. A call that has failed must not look like that.
+func TestFailedCallIsNotTakenForAnUnknownOne(t *testing.T) {
+	req := web.NewRequest("REPLICATE", "/sda/0/"+strings.Repeat("0", 32))
+	req.Body, req.ContentLength = strings.NewReader(`["get_rows"`), -1
+	resp := newServer(t).Serve(context.Background(), req)
+	defer resp.Discard()
+	require.Equal(t, 400, resp.Status)
+	require.NotEmpty(t, resp.Header.Get(replicatorrpc.AcceptHeader))
 }

@@ -81,7 +81,7 @@ func (b *Database) Missing(context.Context) (bool, error) {
 		}
 		return nil
 	})
-	return missing, err
+	return missing && err == nil, err
 }
 
 // IsHidden reports whether name is a hidden database file, which Unhide would restore.
