@@ -24,7 +24,7 @@
 //     (small cases in which each sub-request fails in turn), or backend.
 //   - consistency: eventual, strong, skewed (strong, with a fast clock), or mixed.
 //   - policy, code: policy=coded erasure-codes every bucket, with the code 2+2, 3+2, 2+4 or 2x2+2.
-//   - length: small (cases), full (a long run), or short (its last phase, with one bucket).
+//   - length: small (cases), full (a long run), or short (its last phase, with one bucket unless it has a fault plan).
 //   - cases, in small cases: races, pairwise, requests, nodes, disks, operator, tools, or iam (only that workload, on a managed cluster).
 //   - deployment, in small cases: manual (a cluster with drawn options), single-node or managed.
 //   - change, in a managed cluster: the operator's first, which is join, add-disk, set-weight, drain, remove,

@@ -32,12 +32,17 @@ func (d *planDriver) Fired() map[string]int { return d.run.cluster.Fired() }
 func (d *planDriver) Apply(ctx context.Context, e plan.Event) (func(context.Context) error, error) {
 	r := d.run
 	kind, _ := catalog.Lookup(e.Kind)
-	p := r.periodOf(e)
-	if kind.Severity.Damages == catalog.Unsynced || p.Kind == "kill" || p.Kind == "restart" {
+	if kind.Severity.Damages == catalog.Unsynced || e.Kind == "kill" || e.Kind == "restart" {
 		r.killPasses(e)
 	}
 	if kind.Severity.Damages >= catalog.Content {
 		r.noteLostReplica()
+	}
+	p := r.periodOf(e)
+	var reboot *period
+	if cut, lasting, boots := splitBoot(e); boots {
+		reboot, p = r.periodOf(cut), r.periodOf(lasting)
+		r.outages.add(reboot)
 	}
 	r.disksMayFail = r.disksMayFail || p.mayLoseData()
 	r.outages.add(p)
@@ -47,7 +52,10 @@ func (d *planDriver) Apply(ctx context.Context, e plan.Event) (func(context.Cont
 	if undo == nil {
 		return nil, err
 	}
-	return func(ctx context.Context) error {
+	if reboot != nil {
+		d.background.Go(func() { d.closeWhenReady(ctx, reboot) })
+	}
+	end := func(ctx context.Context) error {
 		err := undo(ctx)
 		r.faulted = true
 		r.note("fault ends: %v", e)
@@ -55,13 +63,40 @@ func (d *planDriver) Apply(ctx context.Context, e plan.Event) (func(context.Cont
 			d.background.Go(func() { d.closeWhenReady(ctx, p) })
 		}
 		return err
-	}, err
+	}
+	if e.Kind == "restart" && e.For == 0 { // it ends by itself, as soon as the servers have drained
+		d.background.Go(func() { d.fail(end(ctx)) })
+		return nil, err
+	}
+	return end, err
+}
+
+// splitBoot returns the two faults of which a boot-clock or a boot-disk consists: a power cut after which the machine
+// starts at once, and a fault that lasts until the event ends.
+func splitBoot(e plan.Event) (cut, lasting plan.Event, ok bool) {
+	cut, lasting = e, e
+	cut.Kind = "power-cut"
+	cut.Target, _ = catalog.Split(e.Target)
+	switch e.Kind {
+	case "boot-clock":
+		lasting.Kind = "clock-step"
+	case "boot-disk":
+		lasting.Kind = "disk-" + catalog.ArgsOf(e).Text("state")
+	default:
+		return e, e, false
+	}
+	return cut, lasting, true
 }
 
 // closeWhenReady ends the period of a fault once the servers are ready again. Later events do not wait for that.
 func (d *planDriver) closeWhenReady(ctx context.Context, p *period) {
 	err := d.run.cluster.AwaitReady(ctx, d.run.plan.length+time.Minute)
 	d.run.outages.close(p)
+	d.fail(err)
+}
+
+// fail records an error of the background work, if there is one.
+func (d *planDriver) fail(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.err = errors.Join(d.err, err)
@@ -76,9 +111,6 @@ func (d *planDriver) awaitRecovery() error {
 // periodOf returns the period of a fault that begins now.
 func (r *run) periodOf(e plan.Event) *period {
 	p := &period{outage: outage{Event: e, to: -1}}
-	if strings.HasPrefix(e.Kind, "boot-") {
-		p.Kind = "power-cut"
-	}
 	impaired := r.cluster.Topology().Impairments(plan.Plan{e})
 	if len(impaired) == 0 { // a wrong clock, or a fault of an outside service
 		p.interrupts = e.Target == credentials.KeystoneName // it sees the signatures of S3 clients too
