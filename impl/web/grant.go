@@ -14,8 +14,8 @@ type Grant struct {
 	// [Request.CheckAccess] or [Request.Denial]. A sub-request keeps it unless created with PreAuthorized.
 	Authorize Authorizer
 	// Gate applies policies and Object Lock. s3api sets it before the auth filter runs, and Decide then makes it
-	// part of Authorize. In a pipeline without s3api, the iam filter sets it for its own users. A filter that changes
-	// Gate after the auth filter has run must then call Decide(Authorize).
+	// part of Authorize. In a pipeline without s3api, the iam filter sets it for its own users. No other filter
+	// may set it. To deny further requests, a filter that follows the auth filter wraps Authorize.
 	Gate Gate
 	// AuthorizeOverride is set together with Authorize by a filter that makes its own
 	// decision, such as tempurl. Auth filters then pass the request through, unless configured

@@ -17,11 +17,6 @@ import (
 // not encrypted: they have only names, as container databases do.
 const DecisionAccount = ".sharder"
 
-// IsDecisionLog reports whether the record is an object of DecisionAccount.
-func (r *Record) IsDecisionLog() bool {
-	return strings.HasPrefix(r.Metadata["name"], "/"+DecisionAccount+"/")
-}
-
 // Sharding is what a replica of a container stores about shards.
 type Sharding struct {
 	Root     swift.Path          // of a shard; otherwise zero

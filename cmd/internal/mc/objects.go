@@ -62,6 +62,7 @@ func (s *session) list(ctx context.Context, args []string) error {
 	return nil
 }
 
+// size formats a size as MinIO's mc does, because scripts read that output.
 func size(bytes int64) string {
 	n, units := float64(bytes), []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	for ; n >= 1000 && len(units) > 1; units = units[1:] {

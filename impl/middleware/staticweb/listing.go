@@ -209,7 +209,7 @@ func classes(contentType string) string {
 	return out
 }
 
-// formatSize formats a size with a binary prefix, rounding after each division.
+// formatSize formats a size as the listings of Python Swift do: with a binary prefix, rounding after each division.
 func formatSize(n int64) string {
 	value, suffix := float64(n), ""
 	for _, s := range "KMGTPEZY" {

@@ -165,7 +165,8 @@ func (r *Rule) filter() (prefix, suffix string) {
 	return decode(r.Prefix), decode(r.Suffix)
 }
 
-// Overlaps reports whether there is a key and a type of event that both rules select.
+// Overlaps reports whether there is a key and a type of event that both rules name. It compares the names as written:
+// a rule for ObjectRemoved does not overlap one for LifecycleExpiration, although both may see an expiration.
 func (r *Rule) Overlaps(o *Rule) bool {
 	prefix, suffix := r.filter()
 	otherPrefix, otherSuffix := o.filter()

@@ -127,6 +127,7 @@ func rounded(percent float64) float64 {
 	return v
 }
 
+// humanSize formats a size as swift-recon does, because scripts read that output.
 func humanSize(n int64) string {
 	units := []string{"bytes", "kB", "MB", "GB", "TB", "PB", "EB"}
 	for n >= 1000 && len(units) > 1 {
