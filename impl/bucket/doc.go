@@ -52,7 +52,7 @@
 // Deletion-Committed. A container that exists although that is its last PUT or DELETE is a remnant. By the invariant
 // none of its objects has been acknowledged, and the next request to the container deletes them.
 //
-// Proxies of earlier releases ignore the fence. For their sake a deletion reserves the container (package merge) from
+// A pipeline without this filter ignores the fence. For its sake a deletion reserves the container (package merge) from
 // its listing on, and a remnant is restored if it has an object that is dated more than a minute after the deletion, or
 // at any time after one that was interrupted.
 //

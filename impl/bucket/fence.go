@@ -320,7 +320,7 @@ func (w *bucketWriter) settle(ctx context.Context, seen *info.ContainerInfo) (*i
 		last = now
 		return w.unfence(ctx, now)
 	})
-	if err == nil && stateOfBucket(last) == bucketFenced { // an earlier release may have dropped a deletion halfway
+	if err == nil && stateOfBucket(last) == bucketFenced { // stored data may hold a deletion that was dropped halfway
 		err = w.restoreVersionsContainer(ctx, last)
 	}
 	return last, err

@@ -171,8 +171,7 @@ func (w *bucketWriter) reserve(ctx context.Context, check *web.Request, action d
 	}
 	assert.That(len(w.reserved) == 0 || w.reserved[len(w.reserved)-1].Action == decision.DeleteVersions && action == decision.DeleteBucket,
 		"a deletion removes the versions container at most once, and before the bucket", action)
-	// The method is a harmless HEAD, because a proxy of an earlier release does not know these actions, and would send
-	// the effect's method to the bucket.
+	// Apply goes by the action. The method is a harmless HEAD in the stored record.
 	w.reserved = append(w.reserved, decision.Effect{
 		Action: action, Method: http.MethodHead, At: at, Header: decision.Header{merge.Release: resp.Header[merge.Release]},
 	})
@@ -256,8 +255,8 @@ func (w *bucketWriter) sweep(ctx context.Context, p swift.Path) (*info.Container
 }
 
 // maxOverlap returns how much later than a bucket's deletion an object may be dated, and still count as a write that
-// raced with the deletion and was not acknowledged. A later object suggests a proxy of an earlier release, which
-// ignores the fence and may have acknowledged it. Only the reservation holds such a proxy back, so there is no margin
+// raced with the deletion and was not acknowledged. A later object suggests a pipeline without this filter, which
+// ignores the fence and may have acknowledged it. Only the reservation holds such a write back, so there is no margin
 // if that may have expired.
 func (w *bucketWriter) maxOverlap() time.Duration {
 	if w.unreserved {

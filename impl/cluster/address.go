@@ -21,7 +21,7 @@ func (d *Document) SetAddress(n *Node, ip string) error {
 	case n.State == Failed:
 		return errFailed(n)
 	case d.Format == 1:
-		return errors.New(`an address cannot change until every machine runs this release; upgrade those that "apus cluster status" names`)
+		return ErrFormat1
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Builders)) {
 		b := d.Builders[name]

@@ -28,7 +28,7 @@ const (
 // configuration file, so the servers need no reload.
 func (d *Document) SetCertificate(pair *tls.Certificate, now time.Time) error {
 	if d.Format == 1 {
-		return errors.New(`the cluster cannot distribute a certificate until every machine runs this release; upgrade them, and wait until "apus cluster history" lists the upgrade to format 2`)
+		return ErrFormat1
 	}
 	switch leaf := pair.Leaf; {
 	case now.After(leaf.NotAfter):

@@ -218,7 +218,7 @@ func TestCheckAccess(t *testing.T) {
 	}
 }
 
-// The document of release 0.4 has no certificate, and its agents would drop one.
+// A document of format 1 has no certificate.
 func TestCertificateNeedsFormat2(t *testing.T) {
 	text, err := os.ReadFile("testdata/document.json")
 	require.NoError(t, err)
@@ -226,7 +226,7 @@ func TestCertificateNeedsFormat2(t *testing.T) {
 	require.NoError(t, err)
 	pair, err := tls.X509KeyPair([]byte(d.CA), []byte(d.CA))
 	require.NoError(t, err)
-	require.ErrorContains(t, d.SetCertificate(&pair, pair.Leaf.NotBefore), "until every machine runs this release")
+	require.ErrorIs(t, d.SetCertificate(&pair, pair.Leaf.NotBefore), ErrFormat1)
 	require.NotContains(t, string(d.Encode()), `"certificate"`)
 	d.Format = Format
 	require.NoError(t, d.SetCertificate(&pair, pair.Leaf.NotBefore))

@@ -3,6 +3,7 @@ package cluster
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -84,6 +85,10 @@ func (d *Document) AgentWithKey(key string) *Node {
 
 // Upgrading reports whether the document has a stage of the upgrade from format 1 ahead of it.
 func (d *Document) Upgrading() bool { return d.Format == 1 || d.Keys != KeysSeparate }
+
+// ErrFormat1 is the error for a change that a document of format 1 cannot hold.
+var ErrFormat1 = errors.New(`the cluster's document has format 1 until all agents have started after the upgrade; ` +
+	`start those that "apus cluster status" names, and try again`)
 
 // UpgradeStages is the number of times that Upgrade is called for a cluster.
 const UpgradeStages = 3

@@ -19,7 +19,7 @@ func (d *Document) SetPartPower(policy string, power int) (name string, now int,
 	case err != nil:
 		return "", 0, err
 	case d.Format == 1:
-		return "", 0, errors.New(`some agents still run release 0.4, which cannot raise the partition power; upgrade those that "apus cluster status" names`)
+		return "", 0, ErrFormat1
 	case !d.Built():
 		return "", 0, errors.New("the cluster is still building its rings; try again when it has them")
 	}

@@ -17,7 +17,7 @@ const mismatchLogInterval = time.Minute
 
 // refuseOtherHashes responds with 503 to a proxy that has another hash prefix or suffix. It computes other
 // partitions, so it would miss existing data and store new data where no other proxy looks. Requests without
-// a fingerprint pass: Python Swift, earlier releases and most daemons and tools send none.
+// a fingerprint pass: Python Swift and most daemons and tools send none.
 func refuseOtherHashes(hasher swift.Hasher, log *slog.Logger, next web.Handler) web.Handler {
 	own := hasher.Fingerprint()
 	var logged atomic.Pointer[host.Stopwatch]

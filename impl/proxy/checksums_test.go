@@ -33,7 +33,7 @@ func (r *corruptingReader) Read(p []byte) (int, error) {
 // uploadFaults describes how many of the three object servers that receive an upload are affected.
 type uploadFaults struct {
 	corrupted int // the first ones receive a wrong byte
-	earlier   int // the last ones ignore the proxy's checksums, like Python Swift and earlier releases
+	earlier   int // the last ones ignore the proxy's checksums, like Python Swift
 }
 
 // inject applies the faults to the next upload. It returns the number of requests that announce checksums.

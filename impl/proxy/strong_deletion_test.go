@@ -213,7 +213,7 @@ func TestProxyDiesAtEachStepOfBucketDeletion(t *testing.T) {
 	})
 }
 
-// The proxy app alone ignores the fence, as a proxy of an earlier release does.
+// The proxy app alone ignores the fence, as any pipeline without versioned_writes does.
 func TestUnfencedUploadAfterInterruptedDeletion(t *testing.T) {
 	t.Parallel()
 	atEachStep(t, func(a *aio, other versioningProxy, bucket string, step int) bool {

@@ -81,8 +81,7 @@ func (h *lifecycleHandler) putBucketLifecycle() (*web.Response, error) {
 	if _, err := h.call.container(h.call.bucket); err != nil {
 		return nil, err
 	}
-	// Register the bucket first, or the rules could take effect without any expirer knowing of them. It is registered
-	// again below, because an expirer of an earlier release drops the entry if it sees no rules yet.
+	// Register the bucket first, or the rules could take effect without any expirer knowing of them.
 	if err := h.register(); err != nil {
 		return nil, err
 	}
@@ -91,7 +90,7 @@ func (h *lifecycleHandler) putBucketLifecycle() (*web.Response, error) {
 		return nil, err
 	}
 	resp.Header.Set(minimumSizeHeader, cmp.Or(rules.MinimumSize, defaultMinimumSize))
-	return resp, h.register()
+	return resp, nil
 }
 
 // register adds the bucket to the registry that object-expirers scan.

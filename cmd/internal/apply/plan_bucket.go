@@ -74,7 +74,10 @@ func (t bucketTask) checkStoragePolicy(isNew bool) {
 
 // checkOptions refuses new rules that the proxies' options do not permit.
 func (t bucketTask) checkOptions() {
-	if len(t.want.Lifecycle)+len(t.want.CORS) == 0 || t.info().S3API == nil || t.info().IAM.MaxGroups == 0 { // release 0.4 does not publish the options
+	if len(t.want.Lifecycle)+len(t.want.CORS) == 0 || t.info().S3API == nil {
+		return
+	}
+	if t.info().IAM.MaxGroups == 0 { // it may be Python Swift, whose section s3api lacks the options
 		return
 	}
 	if len(t.want.Lifecycle) > 0 && !t.info().S3API.Lifecycle && lifecycleSetting.differs(t.want, t.have) {

@@ -30,7 +30,8 @@
 //
 // # Additions to Swift's backend protocol
 //
-// Release 0.4 and format version 14 add the following. Nodes of 0.3 and Python Swift can share a cluster with both.
+// apus adds the following. "Other nodes" are those of Python Swift, which support neither VOTE nor /recon/whole.
+// Release 0.5 has every addition except the one that is marked.
 //
 //   - OPTIONS / with X-Backend-Device-History: 1: Returns, in JSON, when the node was in service and accepted deletions, for
 //     device labels. Sent to the replication address of up to 32 peers every reclaim_age/64, and not logged. Other nodes: the
@@ -40,25 +41,22 @@
 //   - X-Backend-Proxy-Status, on one request of a proxy per second: Carries the proxy's port, ring versions and risky settings.
 //     The recon filter keeps it in memory for an hour, for apus health. Other nodes: ignored.
 //   - ring, proxies, risks, and each device's space and voters in /recon/whole/RING: The findings and capacity of apus health.
-//     Other nodes: Release 0.3 causes the warning earlier_release.
 //   - survey and ring in a VOTE query, newest_ring and has_data in its response: Before a strong partition gets its first voters,
-//     checks that no other device has its data or a newer ring. Other nodes: Release 0.3 takes it for a plain query, so the check
-//     is complete only once all nodes are upgraded.
+//     checks that no other device has its data or a newer ring.
 //   - resign and settle as the errand of a VOTE: End a former primary's membership, and record the winner of a race of
-//     conditional writes. Other nodes: refused, without harm.
+//     conditional writes.
 //   - withdraw as the errand of a VOTE (version 15): Ends the doubt about a ballot that its proposer will not use.
-//     Other nodes: refused, without harm.
-//   - reset as the errand of a VOTE: Begins a repair of voters. Other nodes: apus repair-voters refuses to begin.
-//   - retire as the errand of a VOTE, hands_over in its response, and handover and arrival in a roll, also in ballots (version
-//     14): Hand a vote over when a replica moves. Other nodes: ignored. In its partitions, a moving replica counts as down.
-//   - recruits in a roll (version 14): Let a sole voter catch up new replicas. Other nodes: ignored. They need repair-voters.
-//   - X-Backend-Voters, in a response with a vote; X-Backend-Ssync-Urgent (version 14): Name the voters to a proxy; exempt the
-//     last transfer of a handover from replication_concurrency. Other nodes: ignored. A proxy uses its ring's primaries.
-//   - want_index, digest and batch in a VOTE query; PARTITION/HASH in a versions call (version 14): Handle many partitions in one
-//     request. Other nodes: one request per partition.
-//   - splitting_voters, and with ?voters=packed packed_voters, in /recon/whole/RING (version 14): List voters in
-//     ballots/*/*.split, and cached ones. Other nodes: ignored.
-//   - X-Backend-Obj-Checksums, on a replicated PUT above 64 KiB (version 14): Announces a footer with the proxy's MD5 and CRC32C.
+//     A node of release 0.5 refuses it, without harm.
+//   - reset as the errand of a VOTE: Begins a repair of voters.
+//   - retire as the errand of a VOTE, hands_over in its response, and handover and arrival in a roll, also in ballots: Hand a
+//     vote over when a replica moves.
+//   - recruits in a roll: Let a sole voter catch up new replicas.
+//   - X-Backend-Voters, in a response with a vote; X-Backend-Ssync-Urgent: Name the voters to a proxy; exempt the
+//     last transfer of a handover from replication_concurrency. Other nodes: ignored.
+//   - want_index, digest and batch in a VOTE query; PARTITION/HASH in a versions call: Handle many partitions in one request.
+//   - splitting_voters, and with ?voters=packed packed_voters, in /recon/whole/RING: List voters in ballots/*/*.split,
+//     and cached ones.
+//   - X-Backend-Obj-Checksums, on a replicated PUT above 64 KiB: Announces a footer with the proxy's MD5 and CRC32C.
 //     Other nodes: ignored. It computes the MD5.
 //   - X-Backend-Follows-Posts, on an object PUT in a strong policy: Refuses the PUT if the object has the metadata of a later
 //     POST. Other nodes: ignored. The new object gets that metadata.

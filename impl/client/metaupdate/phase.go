@@ -10,7 +10,7 @@ import (
 )
 
 // PhaseHeader is the metadata in which a write records "<phase> <timestamp> <nonce>". It is
-// valid only if the timestamp is the write's own, since older proxies carry unknown metadata
+// valid only if the timestamp is the write's own, since Python proxies carry unknown metadata
 // forward.
 const PhaseHeader = "X-Object-Transient-Sysmeta-Update"
 

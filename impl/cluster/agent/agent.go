@@ -266,7 +266,7 @@ func (a *Agent) accept(v consensus.Value, doc, have *cluster.Document) error {
 	}
 	err := errors.Join(
 		assert.Check(doc.Version == v.Version, "a document has the version of its value", doc.Version, v.Version),
-		assert.Check(doc.Format > 1 || v.Fence == 0, "no fence is raised while agents of release 0.4 may run", v.Fence),
+		assert.Check(doc.Format > 1 || v.Fence == 0, "a document of format 1 has no fence", v.Fence),
 		assert.Check(doc.Version < have.Version || doc.Format >= have.Format, "the format of the document never decreases", have.Format, doc.Format),
 		a.fill(doc, have))
 	if err == nil && a.cfg.Accepted != nil {
@@ -282,7 +282,7 @@ func (a *Agent) members(consensus.Value) (all []consensus.Member) {
 	for _, n := range a.committed.Nodes {
 		if n.ID != 0 {
 			all = append(all, consensus.Member{
-				ID: n.ID, Zone: fmt.Sprint(n.Region, "-", n.Zone), Leaving: n.State == cluster.Removing || n.Out, Outdated: a.committed.Upgrading(),
+				ID: n.ID, Zone: fmt.Sprint(n.Region, "-", n.Zone), Leaving: n.State == cluster.Removing || n.Out,
 			})
 		}
 	}

@@ -19,7 +19,7 @@ import (
 // progress is what another member has committed, as far as this agent has heard.
 type progress struct {
 	doc *cluster.Document // nil if unknown
-	log consensus.Mark    // zero if unknown; release 0.4 does not tell
+	log consensus.Mark    // zero if unknown
 }
 
 // contradicts reports whether the member's history and that of a document and a log cannot both be the cluster's.

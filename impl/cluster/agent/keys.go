@@ -47,7 +47,7 @@ func (d Dir) writeAgentKey(fsys host.FS, key ed25519.PrivateKey) error {
 	return host.ReplacePrivate(fsys, d.file(keyFile), []byte(hex.EncodeToString(key.Seed())))
 }
 
-// readKeys returns the keys that a node needs with a document. Agent is nil until a machine of release 0.4 has run this agent.
+// readKeys returns the keys that a node needs with a document. With one of format 1, Agent is nil until the agent has created it.
 func (d Dir) readKeys(fsys host.FS, doc *cluster.Document) (keys Keys, err error) {
 	if doc.PresentsServerKeys() {
 		if keys.Servers, err = d.readKey(fsys); err != nil {

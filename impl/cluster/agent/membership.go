@@ -160,7 +160,7 @@ func (a *Agent) soleVoterRemedy() string {
 	return fmt.Sprintf("it was the only voter, as far as it knows; if the agents of other machines have a leader, %s; otherwise, %s", joinAgain, remedy)
 }
 
-// upgrade takes a cluster of release 0.4 through the stages of cluster.Document.Upgrade, while this node is the leader.
+// upgrade takes a document of format 1 through the stages of cluster.Document.Upgrade, while this node is the leader.
 func (a *Agent) upgrade(ctx context.Context) error {
 	for s := a.state(); ctx.Err() == nil; s = a.await(ctx, reconcileInterval, newerThan(s.doc)) {
 		if !s.doc.Upgrading() || s.doc.Released {

@@ -36,7 +36,7 @@ type Status struct {
 	Repair string `json:"repair,omitempty"`
 	// Abstains means that the agent takes no part in the consensus. Problem says why.
 	Abstains bool `json:"abstains,omitempty"`
-	// Format is the latest format of documents that it can read, and AgentKey the fingerprint of its own key. Release 0.4 has neither.
+	// Format is the latest format of documents that it can read, and AgentKey the fingerprint of its own key.
 	Format   int    `json:"format"`
 	AgentKey string `json:"agent_key"`
 }

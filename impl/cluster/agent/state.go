@@ -148,7 +148,7 @@ func versionOf(doc *cluster.Document) []byte { return fmt.Appendln(nil, doc.Stam
 func (d Dir) checkVersion(fsys host.FS, doc *cluster.Document) error {
 	var stamp string
 	var version uint64
-	_, _ = fmt.Sscan(d.text(fsys, versionFile), &stamp, &version) // release 0.4 does not write it
+	_, _ = fmt.Sscan(d.text(fsys, versionFile), &stamp, &version) // a directory of format version 13 lacks the file
 	if stamp != "" && (stamp != doc.Stamp() || version > doc.Version) {
 		return fmt.Errorf("%w: %s is older than the files beside it", consensus.ErrStateLost, d.file(StateDir))
 	}

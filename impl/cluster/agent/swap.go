@@ -132,7 +132,7 @@ func (a *Agent) withVoters(ctx context.Context, p consensus.Proposal, doc, next 
 	case !suffice:
 		return p, fmt.Errorf(`without %s, only %d of the %d voting agents respond, and nothing could be changed any more; `+
 			`start or add other machines first, or see "Lost and removed machines" in the manual`, name, live, len(voters))
-	case doc.Format == 1: // an agent of release 0.4 would skip a proposal with conditions
+	case doc.Format == 1: // it has no fence, which a failed condition would raise
 		p.Drops, p.Live = nil, nil
 	}
 	return p, nil
@@ -166,7 +166,7 @@ func (a *Agent) read(ctx context.Context, want Freshness) (state, Freshness) {
 	before := a.state()
 	if err != nil || before.unreadable != nil {
 		return before, Stale
-	} else if want < Final || before.doc.Format == 1 { // release 0.4 knows no fence
+	} else if want < Final || before.doc.Format == 1 { // a document of format 1 has no fence
 		return before, Current
 	}
 	after, err := a.propose(ctx, func(s state) bool { return s.fence > before.fence }, func(state) (consensus.Proposal, error) {

@@ -60,12 +60,6 @@ func TestNextChangeOfTheGroup(t *testing.T) {
 	}
 }
 
-func TestOutdatedNodesArePromotedOneAtATime(t *testing.T) {
-	g := group{1, []uint64{1}, []uint64{2, 3}, map[uint64]bool{1: true, 2: true, 3: true}}
-	do, id := g.next([]Member{{ID: 1}, {ID: 2}, {ID: 3, Outdated: true}})
-	assert.Equal(t, []any{promote, uint64(2)}, []any{do, id})
-}
-
 func TestDamagedStateIsRefused(t *testing.T) {
 	fsys := memory.New(1<<20, real.Clock{})
 	require.NoError(t, Bootstrap(fsys, "/raft", 7, Value{Version: 1, Data: []byte("first")}))

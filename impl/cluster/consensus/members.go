@@ -17,8 +17,6 @@ type Member struct {
 	Zone string
 	// Leaving keeps it from voting.
 	Leaving bool
-	// Outdated means that it may have release 0.4, which cannot apply a change of several voters.
-	Outdated bool
 }
 
 // maxVoters lets the group survive two failures.
@@ -94,7 +92,7 @@ func (g group) next(members []Member) (action, uint64) {
 		}
 	}
 	switch added := g.newVoters(members); {
-	case len(g.voters) == 1 && len(added) > 1 && !slices.ContainsFunc(members, func(m Member) bool { return m.Outdated }):
+	case len(g.voters) == 1 && len(added) > 1:
 		return promoteTwo, 0 // after one promotion, the loss of that node would end the quorum
 	case len(added) > 0:
 		return promote, added[0]

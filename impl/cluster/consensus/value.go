@@ -60,7 +60,7 @@ func (v Value) after(p Proposal, voters ...[]uint64) Value {
 }
 
 // An entry or a snapshot is the version in 8 bytes, followed by the data. If it has more to say, the mark extended
-// takes the place of the version, and a line of JSON precedes the data. Release 0.4 knows only the first form.
+// takes the place of the version, and a line of JSON precedes the data. Logs of format version 13 have only the first form.
 const extended = math.MaxUint64
 
 func (p Proposal) encode() []byte {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/impl/cluster"
+	"apus/impl/lib/caspaxos"
 	"apus/impl/ring"
 	"apus/impl/ring/builder"
 	"apus/impl/storage/health"
@@ -83,7 +84,9 @@ func (w *world) status() (*health.Cluster, error) {
 		r := health.Ring{Name: spec.Name, Ring: w.ring(spec.Name), Disks: map[int]health.DeviceStatus{}}
 		r.Kind, r.Policy = spec.Server()
 		for _, d := range r.Ring.Devices() {
-			r.Disks[d.ID] = health.DeviceStatus{Compared: &health.Record{SavedAt: at}, Audited: &health.Record{SavedAt: at}}
+			r.Disks[d.ID] = health.DeviceStatus{
+				Compared: &health.Record{SavedAt: at}, Audited: &health.Record{SavedAt: at}, Voters: soundVoters(r.Ring, d),
+			}
 		}
 		if w.health != nil {
 			w.health(&r)
@@ -91,6 +94,24 @@ func (w *world) status() (*health.Cluster, error) {
 		c.Rings = append(c.Rings, r)
 	}
 	return c, nil
+}
+
+// soundVoters returns the memberships of a device if all primaries of its partitions vote.
+func soundVoters(r *ring.Ring, d *ring.Device) map[uint32]caspaxos.Membership {
+	voters := map[uint32]caspaxos.Membership{}
+	for p := range uint32(r.Partitions()) {
+		primaries := r.Primaries(p)
+		if !slices.Contains(primaries, d) {
+			continue
+		}
+		config := &caspaxos.Config{Epoch: 1, Ring: r.Info().Version}
+		for _, primary := range primaries {
+			config.Members = append(config.Members, caspaxos.Member{ID: primary.ID, Incarnation: "a"})
+		}
+		slices.SortFunc(config.Members, func(a, b caspaxos.Member) int { return a.ID - b.ID })
+		voters[p] = caspaxos.Membership{Incarnation: "a", Power: r.PartPower(), Config: config, Joined: true}
+	}
+	return voters
 }
 
 func (w *world) ring(name string) *ring.Ring {

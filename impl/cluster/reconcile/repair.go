@@ -99,7 +99,7 @@ func checkDue(d *cluster.Document, down []cluster.Selection, w *Watch) error {
 	}
 	switch {
 	case d.Format == 1:
-		return waitf("it needs a later release on all agents, so %s stays in the rings", names(down))
+		return waitf("the upgrade of the cluster's document is not finished, so %s stays in the rings", names(down))
 	case d.RepairAfter == cluster.NoRepair:
 		return waitf(`it is off, so %s stays in the rings; "apus cluster self-repair on" turns it on`, names(down))
 	case d.Paused:

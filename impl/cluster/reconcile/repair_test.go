@@ -117,7 +117,7 @@ func TestWhatSelfRepairTakesOut(t *testing.T) {
 		"paused":                {4, 1, []string{"s2"}, func(s *site) { s.Paused = true }, nil, "paused"},
 		"off":                   {4, 1, []string{"s2"}, func(s *site) { s.RepairAfter = cluster.NoRepair }, nil, "it is off"},
 		"an adopted cluster":    {4, 1, []string{"s2"}, func(s *site) { s.RepairAfter = 0 }, []string{"s2:d0"}, ""},
-		"agents of format 1":    {4, 1, []string{"s2"}, func(s *site) { s.Format = 1 }, nil, "a later release"},
+		"format 1":              {4, 1, []string{"s2"}, func(s *site) { s.Format = 1 }, nil, "is not finished"},
 		"an unjoined proxy":     {4, 1, []string{"proxy"}, (*site).adoptProxy, nil, "may still serve"},
 	} {
 		t.Run(name, func(t *testing.T) {

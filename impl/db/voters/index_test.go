@@ -93,8 +93,8 @@ func (w *world) pending() int {
 	return len(w.tracker.Bootstrap(w.ring, w.local(), w.send).Pending(w.local()[0]))
 }
 
-// earlierRelease makes a device ignore the fields that earlier releases lack.
-func (w *world) earlierRelease(device int) {
+// omitIndex makes a device take every request for a plain query, and so respond without an index.
+func (w *world) omitIndex(device int) {
 	w.respond = func(id int, text []byte) (caspaxos.Response, bool) {
 		if id == device {
 			var old struct {
@@ -145,7 +145,7 @@ func TestChangesAreNoticed(t *testing.T) {
 		"a primary is down, and another is wiped": {func(w *world) error { w.down(1); return w.fs.RemoveAll(mount(2) + "/ballots") }, all, true},
 		"the own server is down":                  {func(w *world) error { w.down(0); return nil }, all, true},
 		"another device is down":                  {func(w *world) error { w.down(3); return nil }, 0, false},
-		"an earlier release":                      {func(w *world) error { w.earlierRelease(1); return nil }, all, true},
+		"a device sends no index":                 {func(w *world) error { w.omitIndex(1); return nil }, all, true},
 		"bit rot, after a while": {func(w *world) error {
 			defer time.Sleep(all * time.Second)
 			return w.machine.Disk(mount(1)).Corrupt("/ballots/containers/99", 20)
@@ -171,7 +171,7 @@ func TestAwaitStartup(t *testing.T) {
 		waits   time.Duration
 	}{
 		"all devices respond":     {func(*world) {}, 0},
-		"an earlier release":      {func(w *world) { w.earlierRelease(1) }, 0},
+		"a device sends no index": {func(w *world) { w.omitIndex(1) }, 0},
 		"a new ring lacks one":    {func(w *world) { w.down(1) }, 15 * time.Second},
 		"a used ring lacks one":   {func(w *world) { new(voterindex.Tracker).Bootstrap(w.ring, w.local(), w.send); w.down(1) }, 0},
 		"it is not the first try": {func(w *world) { w.down(1); w.pending() }, 0},
@@ -195,7 +195,7 @@ func TestAbsenceIsNotedWithoutPolls(t *testing.T) {
 		require.Zero(t, w.pending())
 		time.Sleep(time.Minute)
 		require.Equal(t, time.Minute, w.tracker.Absences.Duration(1))
-		w.earlierRelease(1)
+		w.omitIndex(1)
 		require.Equal(t, 1<<power, w.pending())
 		require.Zero(t, w.tracker.Absences.Duration(1))
 	})

@@ -137,7 +137,7 @@ func (b *Bootstrapper) send(step Batch, to map[uint32][]int, configs map[uint32]
 	responses := b.Send(requests)
 	for _, id := range slices.Sorted(maps.Keys(requests)) {
 		partitions, results := requests[id].Batch.Partitions, responses[id].Batch
-		if len(results) != len(partitions) { // also from an earlier release
+		if len(results) != len(partitions) { // no response, or a damaged one
 			return false
 		}
 		for i, p := range partitions {

@@ -38,7 +38,7 @@ func (w *batchWorld) bootstrap(t *testing.T) {
 		responses := map[int]Response{}
 		for id, req := range requests {
 			if req.Power = 1; w.before != nil && !w.before(id, req.Batch) {
-				responses[id] = Response{Done: true} // as from an earlier release
+				responses[id] = Response{Done: true} // but without results
 				continue
 			}
 			all, err := req.Unbatch()
@@ -74,7 +74,7 @@ func TestBootstrapInBatches(t *testing.T) {
 			}
 		}
 	}
-	earlier := func(device int) func(*batchWorld) {
+	omitsResults := func(device int) func(*batchWorld) {
 		return func(w *batchWorld) { w.before = func(id int, _ *Batch) bool { return id != device } }
 	}
 	for name, c := range map[string]struct {
@@ -82,8 +82,8 @@ func TestBootstrapInBatches(t *testing.T) {
 		voters  [2]int // by partition
 	}{
 		"a new ring":                          {func(*batchWorld) {}, [2]int{3, 3}},
-		"a primary of an earlier release":     {earlier(1), [2]int{0, 0}},
-		"another device of such a release":    {earlier(3), [2]int{0, 0}},
+		"a primary omits its results":         {omitsResults(1), [2]int{0, 0}},
+		"another device omits them":           {omitsResults(3), [2]int{0, 0}},
 		"data on another device":              {func(w *batchWorld) { w.hasData = true }, [2]int{3, 0}},
 		"a device has seen a newer ring":      {func(w *batchWorld) { w.states[2][1].NewestRing = 2 }, [2]int{3, 0}},
 		"a wipe before the offer":             {wipes(2, OpOffer), [2]int{3, 0}},

@@ -19,10 +19,10 @@ type Config struct {
 	Epoch   int64    `json:"epoch"`
 	Ring    int64    `json:"ring"`    // version of the ring that it was derived from
 	Members []Member `json:"members"` // sorted by ID
-	// Handover and Arrival are nil unless an incumbent has handed over its vote. Earlier releases drop them.
+	// Handover and Arrival are nil unless an incumbent has handed over its vote.
 	Handover *Handover `json:"handover,omitempty"`
 	Arrival  *Arrival  `json:"arrival,omitempty"`
-	// Recruits lists the incarnations that a sole voter has added, until they vote. Earlier releases drop it.
+	// Recruits lists the incarnations that a sole voter has added, until they vote.
 	Recruits []Member `json:"recruits,omitempty"`
 }
 

@@ -21,7 +21,7 @@ type Membership struct {
 	// was offered or has retired from.
 	Config *Config `json:"roll,omitempty"`
 	Joined bool    `json:"taken,omitempty"`
-	// Offers counts the offers that the device has accepted. It stays 0 if an earlier release has recorded one.
+	// Offers counts the offers that the device has accepted. It stays 0 if one was stored without this count.
 	Offers int `json:"offers,omitempty"`
 	// Floor is an upper bound of all promises that are not recorded by name.
 	Floor swift.Timestamp `json:"floor"`

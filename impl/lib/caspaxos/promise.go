@@ -18,7 +18,7 @@ type State struct {
 
 // same reports whether two devices have the same version.
 func (s State) same(other State) bool {
-	if s.IV == "" || other.IV == "" { // earlier releases report none
+	if s.IV == "" || other.IV == "" { // not encrypted, or the metadata cannot be parsed
 		s.IV = other.IV
 	} else {
 		s.ETag = other.ETag
@@ -177,7 +177,7 @@ func (s Membership) Response(v Promise, now State, seen swift.Timestamp) Respons
 // Merge returns the promise v after a catch-up by a device whose promise for the same name is
 // o. The higher ballot binds both devices. The device's previous incarnation may have accepted o's ballot, or a lower one,
 // so the device is in doubt about every state that either promise doubts. It needs no further doubt: any proposer with
-// a quorum has the promise of one of the devices that catch it up. Earlier releases pass on no Reported, which means doubt.
+// a quorum has the promise of one of the devices that catch it up. A promise without Reported means doubt.
 //
 // Losses bind both too. The sender may be the only member of the catch-up's quorum that had an acknowledged
 // write. If it has lost that write, the new voter must not vote without it either.

@@ -41,12 +41,12 @@ type Request struct {
 	Config *Config         `json:"roll,omitempty"` // for OpOffer, OpJoin, OpRevert, OpRetire and OpCatchUp
 	// Acceptors lists, for OpPromise, all devices to which the ballot is sent. Only they can accept it.
 	Acceptors []int `json:"acceptors,omitempty"`
-	// Survey, with OpQuery, makes the request one for Surveyed.Handle. Earlier releases only report their state.
+	// Survey, with OpQuery, makes the request one for Surveyed.Handle.
 	Survey bool  `json:"survey,omitempty"`
 	Ring   int64 `json:"ring,omitempty"` // version of the sender's ring, for Survey and OpResign
 
-	// WantIndex and Batch, with OpQuery, make the request one for the device's Index, or for other partitions. Earlier
-	// releases only report their state. Digest is that of the index which the sender already has.
+	// WantIndex and Batch, with OpQuery, make the request one for the device's Index, or for other partitions.
+	// Digest is that of the index which the sender already has.
 	WantIndex bool   `json:"want_index,omitempty"`
 	Digest    string `json:"digest,omitempty"`
 	Batch     *Batch `json:"batch,omitempty"`

@@ -45,7 +45,7 @@ func TestInvalidVoteCountsForNothing(t *testing.T) {
 		require.Zero(t, v, text)
 	}
 	_, ok := Parse(http.Header{})
-	require.False(t, ok, "a server of an earlier release sends no vote")
+	require.False(t, ok, "Python Swift sends no vote")
 }
 
 func TestRandomVotesRoundTrip(t *testing.T) {

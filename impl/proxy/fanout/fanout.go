@@ -50,7 +50,7 @@
 //	other machine  TLS, at both ends         against other hosts, if configured
 //	object server  CRC32C                    the same as the proxy's, and as block checksums the disk
 //
-// Each object server computes the MD5 of other bodies itself. So do Python Swift and earlier releases for all.
+// Each object server computes the MD5 of other bodies itself. Python Swift does so for all.
 //
 // # Slow primaries
 //

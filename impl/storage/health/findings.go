@@ -34,14 +34,13 @@ const (
 	TargetFull        FindingKind = "target_full"
 	TargetFailing     FindingKind = "target_failing"
 	RiskySetting      FindingKind = "risky_setting"
-	EarlierRelease    FindingKind = "earlier_release"
 )
 
 // bySeverity lists the kinds of findings, the most serious first.
 var bySeverity = [...]FindingKind{
 	VotersLost, VotersUnreachable, VotersRepairing, VotersMissing, VotersOutdated,
 	ProxyHashDiffers, RingsDiffer, ProxyRingsDiffer, VotersIncomplete, VotersMoving, VotersGrowing, DevicesFull,
-	TargetFull, TargetFailing, RiskySetting, EarlierRelease,
+	TargetFull, TargetFailing, RiskySetting,
 }
 
 // Finding is something other than a replica that keeps clients from being served, or may do so.
@@ -76,7 +75,7 @@ func (c *Cluster) Findings() []Finding {
 
 // warnings returns the findings that concern nodes, whatever their rings.
 func (c *Cluster) warnings(proxies []Proxy) (out []Finding) {
-	var full, earlier []string
+	var full []string
 	risks := map[string][]string{} // nodes, by text
 	addRisks := func(node string, texts []string) {
 		for _, text := range texts {
@@ -93,9 +92,6 @@ func (c *Cluster) warnings(proxies []Proxy) (out []Finding) {
 			if disk.Full {
 				full = append(full, d.IP+"/"+d.Device)
 			}
-			if disk.Unusable == "" && disk.Voters == nil {
-				earlier = append(earlier, d.IP)
-			}
 		}
 	}
 	add := func(kind FindingKind, nodes []string, text, remedy string) {
@@ -104,7 +100,6 @@ func (c *Cluster) warnings(proxies []Proxy) (out []Finding) {
 		}
 	}
 	add(DevicesFull, full, "some devices are full and refuse uploads", "Free space on them, or add devices or lower their weights and rebalance.")
-	add(EarlierRelease, earlier, "some nodes run an earlier release, which does not report its voters, rings and capacity", "Upgrade them.")
 	for _, text := range slices.Sorted(maps.Keys(risks)) {
 		add(RiskySetting, risks[text], text, "Change the option, and restart the daemons that read the file.")
 	}

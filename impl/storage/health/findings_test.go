@@ -1,7 +1,6 @@
 package health
 
 import (
-	"encoding/json"
 	"net/http"
 	"testing"
 	"time"
@@ -37,18 +36,6 @@ func TestCapacity(t *testing.T) {
 
 	devs[1].Weight = 0 // its file system still has a device with a weight
 	require.Equal(t, []Capacity{want}, c.Capacity())
-}
-
-// An earlier release reports no voters, which does not mean that it has none.
-func TestEarlierReleaseIsOnlyAWarning(t *testing.T) {
-	var old, current DeviceStatus
-	require.NoError(t, json.Unmarshal([]byte(`{"compared": {"version": 1, "since": 1, "empty": 1, "partitions": []}, "read": null, "path": "/srv/node/d"}`), &old))
-	require.NoError(t, json.Unmarshal([]byte(`{"voters": {}}`), &current))
-	c := clusterOf(t, []*ring.Device{{ID: 0, IP: "a"}, {ID: 1, IP: "b"}, {ID: 2, IP: "c"}}, map[int]DeviceStatus{0: old, 1: current, 2: current})
-	found := c.Findings()
-	require.Len(t, found, 1)
-	require.Equal(t, Finding{Kind: EarlierRelease, Warning: true, Text: found[0].Text, Nodes: []string{"a"}, Remedy: "Upgrade them."}, found[0])
-	require.ErrorContains(t, c.Rings[0].CheckRepairable(), "runs an earlier release")
 }
 
 func TestLostQuorumNeedsTwoQueries(t *testing.T) {

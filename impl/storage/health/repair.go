@@ -21,8 +21,6 @@ func (r *Ring) CheckRepairable() error {
 		switch disk := r.Disks[d.ID]; {
 		case disk.Unusable != "":
 			return fmt.Errorf("%s may hold voters or acknowledged writes, but is unavailable (%s); restore it, or remove it from the ring", nameOf(d), disk.Unusable)
-		case disk.Voters == nil:
-			return fmt.Errorf("%s runs an earlier release; upgrade it", d.Addr())
 		case disk.Compared == nil:
 			return fmt.Errorf("the replicator or reconstructor of %s has recorded no results; start it", nameOf(d))
 		}

@@ -20,13 +20,13 @@ type NodeStatus struct {
 	// Now is the node's clock, in Unix seconds.
 	Now     float64                 `json:"now"`
 	Devices map[string]DeviceStatus `json:"devices"`
-	// Ring identifies the node's ring file. It is nil if there is none, and in earlier releases.
+	// Ring identifies the node's ring file. It is nil if there is none.
 	Ring *RingID `json:"ring,omitempty"`
 	// Proxies lists the proxies that have recently sent requests to the server.
 	Proxies []Proxy `json:"proxies,omitempty"`
 	// Risks describes the server's settings that weaken strong consistency.
 	Risks []string `json:"risks,omitempty"`
-	// Hash is the server's swift.Hasher.Fingerprint. It is empty in earlier releases.
+	// Hash is the server's swift.Hasher.Fingerprint.
 	Hash string `json:"hash,omitempty"`
 }
 
@@ -43,9 +43,9 @@ type DeviceStatus struct {
 	Failure *Failure `json:"failure,omitempty"`
 	// Refusal explains Unusable for a device that its label keeps out of service.
 	Refusal *devices.Refusal `json:"refusal,omitempty"`
-	// AsyncPendings is reported only for objects, and not by earlier releases.
+	// AsyncPendings is reported only for objects.
 	AsyncPendings AsyncPendings `json:"async_pendings,omitzero"`
-	// Space and Voters are nil in earlier releases. Voters holds the memberships by the name of their ballots file.
+	// Voters holds the memberships by the name of their ballots file. It is nil only if the device is unusable.
 	Space  *Space                         `json:"space,omitempty"`
 	Voters map[uint32]caspaxos.Membership `json:"voters,omitzero"`
 	// SplittingVoters holds the memberships of pending splits whose names another file in Voters has taken.

@@ -87,16 +87,12 @@ func (r *Ring) Membership(d *ring.Device, p uint32) caspaxos.Membership {
 	return caspaxos.Membership{}
 }
 
-// Votes returns the memberships of a partition's primaries, or nil if one runs an earlier release.
+// Votes returns the memberships of a partition's primaries.
 func (r *Ring) Votes(p uint32) *caspaxos.Votes {
 	v := &caspaxos.Votes{Ring: r.Ring.Info().Version, Responses: map[int]caspaxos.Response{}}
 	for _, d := range r.Ring.Primaries(p) {
 		v.IDs = append(v.IDs, d.ID)
-		switch disk, responded := r.Disks[d.ID]; {
-		case !responded || disk.Unusable != "":
-		case disk.Voters == nil:
-			return nil
-		default:
+		if disk, responded := r.Disks[d.ID]; responded && disk.Unusable == "" {
 			v.Responses[d.ID] = r.Membership(d, p).Response(caspaxos.Promise{}, caspaxos.State{}, swift.Timestamp{})
 		}
 	}
@@ -107,7 +103,7 @@ func (r *Ring) Votes(p uint32) *caspaxos.Votes {
 // actingVotes is like Votes, but has the incumbents that still vote in the places of some primaries.
 func (r *Ring) actingVotes(p uint32, voting Voting) *caspaxos.Votes {
 	v := r.Votes(p)
-	if v == nil || voting != AllRequests {
+	if voting != AllRequests {
 		return v
 	}
 	m := caspaxos.Maintainer{IDs: v.IDs, Ring: v.Ring, Self: v.IDs[0], Address: r.Ring.Location}
@@ -168,7 +164,7 @@ func (r *Ring) stuckPartitions() map[uint32]bool {
 	}
 	for p := range r.unsound {
 		for _, voting := range []Voting{ConditionalWrites, AllRequests} {
-			if v := r.actingVotes(p, voting); v != nil && v.Condition() == caspaxos.NeedsRepair {
+			if r.actingVotes(p, voting).Condition() == caspaxos.NeedsRepair {
 				stuck[p] = true
 			}
 		}
@@ -201,7 +197,7 @@ func (c *Cluster) Voting(r *Ring) Voting {
 func (r *Ring) WithoutQuorum(voting Voting) (n int) {
 	for p := range r.unsound {
 		v := r.actingVotes(p, voting)
-		if v != nil && !v.HasQuorum() && (voting == AllRequests || v.Latest() != nil) {
+		if !v.HasQuorum() && (voting == AllRequests || v.Latest() != nil) {
 			n++
 		}
 	}
@@ -215,19 +211,16 @@ func (r *Ring) DependingOn(id int, voting Voting) (n int) {
 		return 0
 	}
 	for p := range r.unsound {
-		if v := r.actingVotes(p, voting); v != nil && v.DependsOn(id) && r.condition(p, v, voting) != caspaxos.NeedsRepair {
+		if v := r.actingVotes(p, voting); v.DependsOn(id) && r.condition(p, v, voting) != caspaxos.NeedsRepair {
 			n++
 		}
 	}
 	return n
 }
 
-// VoterCondition returns the condition of a partition's voters. A primary of an earlier release counts as unreachable.
+// VoterCondition returns the condition of a partition's voters.
 func (r *Ring) VoterCondition(p uint32, voting Voting) caspaxos.Condition {
-	if v := r.actingVotes(p, voting); v != nil {
-		return r.condition(p, v, voting)
-	}
-	return caspaxos.Unreachable
+	return r.condition(p, r.actingVotes(p, voting), voting)
 }
 
 // condition is v.Condition, except that a partition is Unused only if it can get its first voters. That takes
@@ -306,9 +299,6 @@ func (r *Ring) isReconfiguring(p uint32, v *caspaxos.Votes) bool {
 // so it counts only if no quorum is left.
 func (r *Ring) voterFinding(p uint32, voting Voting) FindingKind {
 	v := r.actingVotes(p, voting)
-	if v == nil {
-		return ""
-	}
 	switch c := r.condition(p, v, voting); {
 	case c == caspaxos.Repairing:
 		return VotersRepairing

@@ -24,9 +24,9 @@
 // A node that runs but cannot reach a majority goes on serving, since it may be the only survivor.
 // It is judged as soon as it reaches a witness.
 //
-// Python Swift and earlier releases keep no history. A file that is newer than the label shows that one
+// Python Swift and releases before 0.4 keep no history. A file that is newer than the label shows that one
 // of them has served the device. Databases without a label are dated by the device's objects too, and
-// are taken as current if it has none. As peers, those programs count toward the majority, but are no witnesses.
+// are taken as current if it has none. As a peer, Python Swift counts toward the majority, but is no witness.
 //
 // # Failing reads
 //

@@ -4,7 +4,7 @@
 // In each pass a [Tracker] requests the caspaxos.Index of every device that shares a partition with the node, and names
 // the digest that it already has. The servers respond from a [Cache]. While no digest changes, neither side does any
 // work for each partition. A device that has lost its disk has another digest. The partitions of a device that
-// responds without an index, such as one of an earlier release, are polled one by one. Those of a device that is down
+// responds without an index are polled one by one. Those of a device that is down
 // are steady if the other primaries agree.
 package voterindex
 

@@ -439,7 +439,7 @@ func TestStateOfRelease04(t *testing.T) {
 		all[1].start()
 		time.Sleep(time.Minute)
 		all[1].run("token")
-		require.Equal(t, 1, all[0].document().Format, "s3 may still have the old release")
+		require.Equal(t, 1, all[0].document().Format, "the upgrade needs the key of the agent of s3")
 		require.NoError(t, all[0].askWithServersKey(all[1]))
 
 		waiting := all[2].client() // as "status --wait" has

@@ -354,7 +354,7 @@ func (s *session) writeBuilders(doc *cluster.Document, dir string) error {
 	if err = cmp.Or(err, failed); err != nil {
 		return err
 	} else if len(pending) == 0 {
-		return s.host.FS.RemoveAll(path.Join(dir, pendingFile)) // of an earlier release or a restored backup
+		return s.host.FS.RemoveAll(path.Join(dir, pendingFile)) // as in a restored backup
 	}
 	return host.ReplaceFile(s.host.FS, path.Join(dir, pendingFile), []byte(strings.Join(pending, "\n")+"\n"))
 }

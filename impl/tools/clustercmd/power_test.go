@@ -30,9 +30,9 @@ func TestSetPartitionPower(t *testing.T) {
 
 		old := b.document()
 		old.Format = 1
-		require.NotRegexp(t, `"(relink|missed)"`, string(old.Encode())) // it is still what release 0.4 writes
+		require.NotRegexp(t, `"(relink|missed)"`, string(old.Encode())) // format 1 has neither field
 		_, _, err := old.SetPartPower("", 4)
-		require.ErrorContains(t, err, "release 0.4")
+		require.ErrorContains(t, err, "format 1")
 	})
 }
 

@@ -2,7 +2,6 @@ package clustercmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,8 +14,6 @@ import (
 )
 
 // This file has the commands that control self-repair.
-
-var errOldAgents = errors.New(`some agents still run release 0.4, which has no self-repair; upgrade those that "apus cluster status" names`)
 
 func (s *session) selfRepairCommand(f *pflag.FlagSet) action {
 	after := f.Duration("after", cluster.DefaultRepairAfter, "grace period, for which a machine or disk must be down (from 1m to 24h)")
@@ -32,7 +29,7 @@ func (s *session) selfRepairCommand(f *pflag.FlagSet) action {
 		}
 		_, err := c.Update(ctx, "self-repair "+args[0], func(next *cluster.Document) error {
 			if next.RepairAfter = *after; next.Format == 1 {
-				return errOldAgents
+				return cluster.ErrFormat1
 			}
 			return nil
 		})
@@ -52,7 +49,7 @@ func (s *session) maintenanceCommand(f *pflag.FlagSet) action {
 		}
 		_, err := c.Update(ctx, what+strings.Join(args, " "), func(next *cluster.Document) error {
 			if next.Format == 1 {
-				return errOldAgents
+				return cluster.ErrFormat1
 			}
 			for _, arg := range args {
 				n, disk, err := next.Split(arg)

@@ -2,7 +2,6 @@ package clustercmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 
@@ -32,7 +31,7 @@ func (s *session) replicasCommand(f *pflag.FlagSet) action {
 		if err != nil {
 			return usagef("the number of replicas %q is not a whole number; use %d", args[0], caspaxos.MinGroup)
 		} else if v.Format == 1 {
-			return errors.New(`some agents still run release 0.4, which cannot add replicas; upgrade those that "apus cluster status" names`)
+			return cluster.ErrFormat1
 		}
 		return v.SetReplicas(*policy, replicas)
 	})

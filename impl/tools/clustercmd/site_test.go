@@ -23,6 +23,8 @@ import (
 	"apus/impl/host"
 	"apus/impl/host/memory"
 	"apus/impl/host/real"
+	"apus/impl/lib/caspaxos"
+	"apus/impl/ring"
 	"apus/impl/storage/health"
 	"apus/impl/tools"
 	simnet "apus/sim/net"
@@ -109,9 +111,27 @@ func (b *box) query(ctx context.Context, h *host.Host, r *health.Ring) {
 	r.Disks = map[int]health.DeviceStatus{}
 	for _, d := range r.Ring.Devices() {
 		if conn, err := h.Net.Dial(ctx, fmt.Sprint(d.IP, ":", agent.Port)); err == nil && conn.Close() == nil {
-			r.Disks[d.ID] = health.DeviceStatus{}
+			r.Disks[d.ID] = health.DeviceStatus{Voters: soundVoters(r.Ring, d)}
 		}
 	}
+}
+
+// soundVoters returns the memberships of a device if all primaries of its partitions vote.
+func soundVoters(r *ring.Ring, d *ring.Device) map[uint32]caspaxos.Membership {
+	voters := map[uint32]caspaxos.Membership{}
+	for p := range uint32(r.Partitions()) {
+		primaries := r.Primaries(p)
+		if !slices.Contains(primaries, d) {
+			continue
+		}
+		config := &caspaxos.Config{Epoch: 1, Ring: r.Info().Version}
+		for _, primary := range primaries {
+			config.Members = append(config.Members, caspaxos.Member{ID: primary.ID, Incarnation: "a"})
+		}
+		slices.SortFunc(config.Members, func(a, b caspaxos.Member) int { return a.ID - b.ID })
+		voters[p] = caspaxos.Membership{Incarnation: "a", Power: r.PartPower(), Config: config, Joined: true}
+	}
+	return voters
 }
 
 // start starts the agent, which must not end by itself.

@@ -67,10 +67,10 @@ type progress struct {
 	Remaining int64 `json:"remaining_seconds"`
 }
 
-// upgrade describes the next stage of the agents' upgrade from release 0.4.
+// upgrade describes the next stage of the upgrade of a document of format 1.
 type upgrade struct {
 	Stage int `json:"stage"`
-	// Awaits names the machines whose agents are down, lag, or have the old release.
+	// Awaits names the machines whose agents are down, lag, or cannot read the new format.
 	Awaits []string `json:"awaits,omitempty"`
 }
 

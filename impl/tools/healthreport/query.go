@@ -108,6 +108,8 @@ func queryNodes(ctx context.Context, h *host.Host, client *backend.Client, r *he
 				disk = health.DeviceStatus{Unusable: errs[i].Error()}
 			case !ok:
 				disk = health.DeviceStatus{Unusable: "the node has no such device"}
+			case disk.Unusable == "" && disk.Voters == nil: // a repair must not take it for a device without voters
+				disk = health.DeviceStatus{Unusable: "the node's response is incomplete"}
 			}
 			r.Disks[d.ID] = disk
 		}

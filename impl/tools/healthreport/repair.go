@@ -93,7 +93,7 @@ func (r *repair) wants(p uint32) bool {
 	case len(r.partitions) > 0:
 		return slices.Contains(r.partitions, uint(p))
 	case r.all:
-		return r.voting == health.AllRequests || r.status.NewestEpoch(p) > 0 || r.status.Votes(p) == nil
+		return r.voting == health.AllRequests || r.status.NewestEpoch(p) > 0
 	}
 	c := r.status.VoterCondition(p, r.voting)
 	return c == caspaxos.NeedsRepair || c == caspaxos.Unreachable
