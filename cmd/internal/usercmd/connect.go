@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"apus/impl/host/real"
+	"apus/impl/lib/textfile"
 	"apus/impl/s3/iamapi"
 )
 
@@ -53,10 +54,11 @@ func (s *session) connect() error {
 		return usagef("there are no credentials for %s; set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", c.Endpoint)
 	}
 	if name := s.Getenv("AWS_CA_BUNDLE"); name != "" {
-		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		if text, err := os.ReadFile(name); err != nil || !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(text) {
-			return usagef("AWS_CA_BUNDLE is %q: %v; name a PEM file, or unset it", name, cmp.Or(err, errors.New("it has no certificate")))
+		roots, err := readRoots(name)
+		if err != nil {
+			return usagef("AWS_CA_BUNDLE is %q: %v; name a PEM file, or unset it", name, err)
 		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 	}
 	if local.Certificate != nil {
 		transport.TLSClientConfig = trustOnly(local.Certificate)
@@ -65,6 +67,23 @@ func (s *session) connect() error {
 	refuse := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	c.HTTP, c.Clock = &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: refuse}, real.Clock{}
 	return nil
+}
+
+// readRoots reads the CA certificates in a PEM file.
+func readRoots(file string) (*x509.CertPool, error) {
+	raw, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	text, err := textfile.Decode(string(raw))
+	if err != nil {
+		return nil, fmt.Errorf("it %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM([]byte(text)) {
+		return nil, errors.New("it has no certificate")
+	}
+	return roots, nil
 }
 
 var errOtherCertificate = errors.New("this machine's proxy does not present the certificate in its configuration")
@@ -92,7 +111,7 @@ func (s *session) explain(err error) error {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("%w; name the CA's certificate in AWS_CA_BUNDLE", err)
 	case errors.As(err, new(*url.Error)):
-		return fmt.Errorf("%w; check --endpoint, and that the proxy is running", err)
+		return fmt.Errorf("%w; check --endpoint, including its http or https, and that the proxy is running", err)
 	}
 	return err
 }
