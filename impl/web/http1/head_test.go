@@ -131,6 +131,7 @@ func TestRefusedRequests(t *testing.T) {
 		{"several codings", put + "Transfer-Encoding: gzip, chunked\r\n\r\n", ErrCoding},
 		{"codings in several lines", put + "Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n", ErrCoding},
 		{"chunks in HTTP/1.0", "PUT / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n", ErrMalformed},
+		{"TLS", "\x16\x03\x01", ErrMalformed},
 		{"nothing", "", io.EOF},
 		{"cut short", "GET / HT", io.ErrUnexpectedEOF},
 		{"cut short in the fields", get + "A: 1\r\n", io.ErrUnexpectedEOF},

@@ -41,6 +41,10 @@ func ReadRequest(br *bufio.Reader, l Limits) (*Request, error) {
 	if err := skipEmptyLines(br); err != nil {
 		return nil, err
 	}
+	// A client that speaks TLS never sends the end of a head. Without this check, both sides would wait for a timeout.
+	if first, err := br.Peek(1); err == nil && first[0] == tlsHandshake {
+		return nil, malformed("request line", "a TLS handshake")
+	}
 	head, headErr := readHead(br, &l)
 	if head == "" {
 		return nil, headErr
@@ -62,6 +66,9 @@ func ReadRequest(br *bufio.Reader, l Limits) (*Request, error) {
 	}
 	return r, r.parseFraming()
 }
+
+// tlsHandshake is the first byte that a TLS client sends.
+const tlsHandshake = 0x16
 
 func (r *Request) parseStartLine(line string) error {
 	var ok bool
