@@ -256,7 +256,23 @@ func (o *outages) mayHaveLostDataOn(node string) bool {
 }
 
 func (p *period) mayLoseData() bool {
+	if p.hasPrefix("clock-") && strings.HasPrefix(p.Target, "node") { // see docs/known-issues.md
+		return catalog.ArgsOf(p.Event).Duration("by") >= harness.HealReclaimAge // the node then reclaims every tombstone
+	}
 	return p.hasPrefix("disk-eio", "disk-rot", "disk-lost-write", "disk-misdirect", "disk-writeback", "disk-dropout", "disk-wipe", "database-")
+}
+
+// mayReportLateError reports whether a disk of the server at an address has failed writes. As on Linux, a file reports
+// that at its next sync, which may come long after the fault.
+func (o *outages) mayReportLateError(address string) bool {
+	for _, n := range o.run.cluster.Nodes() {
+		if strings.HasPrefix(address, n.IP+":") {
+			return slices.ContainsFunc(o.since(0), func(p *period) bool {
+				return p.hasPrefix("disk-eio", "disk-writeback") && strings.HasPrefix(p.Target, n.Name+"/")
+			})
+		}
+	}
+	return false
 }
 
 // failsReads reports whether a disk returns errors, for which a daemon quarantines a file.

@@ -200,8 +200,9 @@ func (e *exchange) checkReplicas(alone bool) {
 		e.checkBucketDeletion(rec)
 	}
 	blamed = blamed && !slices.ContainsFunc(r.outages.since(r.convergedAt-abandonedTime), breaksConnections) // which leave dead connections in the pools
+	blamed = blamed && !(strings.HasPrefix(blame.Reason, "500") && r.outages.mayReportLateError(blame.Node))
 	if blamed && rec.Health == reference.Healthy && (!rec.Interrupted || rec.Abandoned) && (!rec.Delayed || rec.Abandoned && rec.Kind.Reads()) && alone {
-		e.bucket.violate("nodes/blamed", "during %v the proxy counted an error against %s, although no node had a fault: %s", rec, blame.Node, blame.Reason)
+		e.bucket.violate("nodes/blamed", "during %v, the proxy counted an error against %s, although no node had a fault: %s", rec, blame.Node, blame.Reason)
 	}
 	if !alone || rec.IfMatch+rec.IfNoneMatch != "" {
 		return
