@@ -75,15 +75,6 @@ func (t Topology) Node(name string) (Node, bool) {
 	return Node{}, false
 }
 
-// String lists the names of the machines.
-func (t Topology) String() string {
-	var names []string
-	for _, n := range t {
-		names = append(names, n.Name)
-	}
-	return strings.Join(names, ", ")
-}
-
 // Rules are the parameters of the rules in the package documentation.
 type Rules struct {
 	Settle  time.Duration
@@ -218,23 +209,38 @@ func (l *Ledger) Admit(e plan.Event) error {
 	return nil
 }
 
-// CheckTargets checks that the event's target and peer exist in the cluster.
+// CheckTargets checks that the event's target and peer exist in the cluster. Its error lists those that do.
 func (t Topology) CheckTargets(e plan.Event) error {
 	name, part := catalog.Split(e.Target)
+	forService := strings.HasPrefix(e.Kind, "service-")
 	n, ok := t.Node(name)
-	if ok && part != "" {
-		ok = slices.Contains(n.Devices, part) || slices.Contains(n.Processes, part)
+	switch {
+	case !ok:
+		return fmt.Errorf("the cluster has no %q; %s", name, t.choices(forService))
+	case n.Service != forService:
+		return fmt.Errorf("%s does not apply to %q; %s", e.Kind, e.Target, t.choices(forService))
 	}
-	if !ok {
-		return fmt.Errorf("the cluster has no %q", e.Target)
-	}
-	if n.Service != strings.HasPrefix(e.Kind, "service-") {
-		return fmt.Errorf("%s does not apply to %q", e.Kind, e.Target)
+	if parts := slices.Concat(n.Devices, n.Processes); part != "" && !slices.Contains(parts, part) {
+		return fmt.Errorf("the cluster has no %q; the devices and processes of %s are %q", e.Target, name, parts)
 	}
 	if _, ok := t.Node(e.Peer); e.Way != plan.NoPeer && !ok {
-		return fmt.Errorf("the cluster has no %q", e.Peer)
+		return fmt.Errorf("the cluster has no %q; %s", e.Peer, t.choices(false))
 	}
 	return nil
+}
+
+// choices names the outside services, or else the machines, for an error message.
+func (t Topology) choices(services bool) string {
+	var names []string
+	for _, n := range t {
+		if n.Service == services {
+			names = append(names, n.Name)
+		}
+	}
+	if names == nil {
+		return "it has nothing to which this fault applies"
+	}
+	return "use one of " + strings.Join(names, ", ")
 }
 
 // checkImpairment checks rules 1 to 4 for an additional impairment.

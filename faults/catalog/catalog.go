@@ -215,7 +215,13 @@ func (k Kind) checkTarget(e plan.Event) error {
 		is = Device
 	}
 	if !isName(node) || is == Device && !isName(part) || k.Target&is == 0 {
-		return fmt.Errorf("invalid target %q: %s applies to %s; processes are %s", e.Target, k.Name, k.Target, strings.Join(processes(), ", "))
+		example := "a device is written like node1/d1"
+		if k.Target&Process != 0 {
+			example = "processes are " + strings.Join(processes(), ", ")
+		} else if k.Target&Device == 0 {
+			example = "give only the machine's name, such as node1"
+		}
+		return fmt.Errorf("invalid target %q: %s applies to %s; %s", e.Target, k.Name, k.Target, example)
 	}
 	return nil
 }

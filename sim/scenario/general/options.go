@@ -171,6 +171,9 @@ func (r *run) taskNames() ([]string, error) {
 		}
 		return []string{"sharding"}, nil
 	case "off":
+		if list == "sharding" {
+			return nil, fmt.Errorf("the option %s is sharding, but %s is off; remove one", OperatorOption, ShardingOption)
+		}
 		for i, name := range names {
 			if name == "sharding" {
 				names[i] = "none"

@@ -158,8 +158,8 @@ func (r *run) settlePlan() error {
 	r.report.Artifacts[PlanArtifact] = []byte(p.events.String())
 	for _, e := range p.events {
 		if err := topology.CheckTargets(e); err != nil {
-			return engine.Usage(fmt.Errorf("the fault plan has %q, but in seed %d %w; use one of %s, or see \"go doc ./sim/scenario/general\" for the options that add machines",
-				e, r.world.Seed, err, topology))
+			return engine.Usage(fmt.Errorf("the fault plan has %q, but in seed %d %w; %s", e, r.world.Seed, err,
+				`"go doc ./sim/scenario/general" lists the options that add machines`))
 		}
 	}
 	if len(faultbudget.Check(p.events, topology, rules)) > 0 {
