@@ -183,9 +183,10 @@ func TestOnce(t *testing.T) {
 		require.NoError(t, n.auditor("object_size_stats = 10, 100\nfiles_per_second = 10\n").Once(t.Context()))
 		require.InDelta(t, 1.1, time.Since(started).Seconds(), 0.2)
 		require.Equal(t, []string{bad.Dir}, n.quarantined)
-		for _, kind := range []string{"ALL", "ZBF"} {
+		// The two audits run at once. The full one may quarantine the object before the one for empty files sees it.
+		for kind, passes := range map[string][]int64{"ALL": {11}, "ZBF": {10, 11}} {
 			entry := n.recon["object_auditor_stats_"+kind].(map[string]any)
-			require.EqualValues(t, 11, entry["passes"], kind)
+			require.Contains(t, passes, entry["passes"], kind)
 			require.Len(t, entry, 6)
 		}
 		require.EqualValues(t, 1, n.recon["object_auditor_stats_ALL"].(map[string]any)["quarantined"])
