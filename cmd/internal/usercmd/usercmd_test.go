@@ -227,7 +227,8 @@ func TestOtherServer(t *testing.T) {
 		_, _ = io.WriteString(w, "<Response><Result/><ResponseMetadata/></Response>")
 	}))
 	defer server.Close()
-	require.NoError(t, os.WriteFile("ca", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	require.NoError(t, os.WriteFile("ca", append([]byte("\uFEFF"), ca...), 0o600)) // as Notepad may save it
 	s := shell{t: t, env: map[string]string{"AWS_ENDPOINT_URL": server.URL}}.as("key", "secret")
 	s.fails("user list", "certificate", false)
 	for _, line := range []string{"user add ann", "user show ann", "user usage", "key create ann"} {

@@ -134,6 +134,9 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 	} else if err := r.readVariations(); err != nil {
 		return nil, err
 	}
+	if r.plan != nil {
+		w.Reseed("the cluster") // a run must not depend on whether its plan was drawn or parsed
+	}
 	if !r.small { // each case has its own
 		defer w.Perturb("the run")()
 	}
@@ -148,6 +151,7 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		if err := r.settlePlan(); err != nil {
 			return nil, errors.Join(err, r.cluster.Stop())
 		}
+		w.Reseed("the run")
 	}
 	switch err = r.start(ctx); {
 	case err != nil, r.failed():

@@ -255,11 +255,15 @@ func (o *outages) mayHaveLostDataOn(node string) bool {
 	})
 }
 
+// reclaimsAllTombstones reports whether the clock of a storage node is ahead by reclaim_age; see docs/known-issues.md.
+func (p *period) reclaimsAllTombstones() bool {
+	movesNodeClock := p.hasPrefix("clock-") && strings.HasPrefix(p.Target, "node")
+	return movesNodeClock && catalog.ArgsOf(p.Event).Duration("by") >= harness.HealReclaimAge
+}
+
 func (p *period) mayLoseData() bool {
-	if p.hasPrefix("clock-") && strings.HasPrefix(p.Target, "node") { // see docs/known-issues.md
-		return catalog.ArgsOf(p.Event).Duration("by") >= harness.HealReclaimAge // the node then reclaims every tombstone
-	}
-	return p.hasPrefix("disk-eio", "disk-rot", "disk-lost-write", "disk-misdirect", "disk-writeback", "disk-dropout", "disk-wipe", "database-")
+	return p.reclaimsAllTombstones() ||
+		p.hasPrefix("disk-eio", "disk-rot", "disk-lost-write", "disk-misdirect", "disk-writeback", "disk-dropout", "disk-wipe", "database-")
 }
 
 // mayReportLateError reports whether a disk of the server at an address has failed writes. As on Linux, a file reports
