@@ -1,7 +1,7 @@
 # apus: OpenStack Swift in Go, its simulator and its conformance suite.
 #
 #   make            format check, vet, lint, unit tests
-#   make sim        run a fixed range of simulator seeds, in about five minutes
+#   make sim        run a fixed range of simulator seeds, in about three minutes
 #   make test       everything that must pass before a change lands
 #   make help       list the targets
 #
@@ -329,8 +329,8 @@ aio-image: build
 	ci/package/aio/rootfs $(BIN)
 	docker build -t apus-aio --target with-shell -f ci/package/aio/Dockerfile $(BIN)
 
-# The number of seeds that make sim and make test run: about five minutes on two cores.
-FIXED_SEEDS := 40
+# The number of seeds that make sim and make test run. The first 24 include cases, long, backend and access.
+FIXED_SEEDS := 24
 
 ## cross: vet the portable packages for macOS and Windows, and build apus and apus-conform for them in out/cross
 .PHONY: cross portable

@@ -87,7 +87,11 @@ func TestRangesOfCorruptCopyOnDisk(t *testing.T) {
 // byte in or near the range. Every response must be complete and right. With segment, the object is also read as
 // the segment of a large object.
 func readCorruptRanges(t *testing.T, fsys host.FS, root string, segment bool, do func(method, path, body string, header ...string) trial.Response) {
-	const size, ranges = 2<<20 + 300_001, 1000
+	const size = 2<<20 + 300_001
+	ranges := 1000
+	if testing.Short() {
+		ranges = 200
+	}
 	random := rand.NewChaCha8([32]byte{})
 	rng, content := rand.New(random), make([]byte, size)
 	_, _ = random.Read(content) // never fails

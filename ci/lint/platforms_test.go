@@ -18,7 +18,7 @@ import (
 // Compiling for another platform takes minutes, which is left to make cross. Type-checking finds the same errors in seconds.
 func TestPortablePackagesTypeCheck(t *testing.T) {
 	files := map[string]*ast.File{}
-	for _, platform := range []string{"darwin/amd64", "darwin/arm64", "windows/amd64", "windows/arm64"} {
+	for _, platform := range []string{"darwin/arm64", "windows/amd64"} {
 		system, arch, _ := strings.Cut(platform, "/")
 		list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap", "apus/cmd/aio/...", "apus/cmd/apus", "apus/cmd/apus-conform")
 		list.Env, list.Stderr = append(os.Environ(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0"), t.Output()

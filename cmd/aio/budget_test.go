@@ -44,6 +44,9 @@ func TestCostOfSmallRequests(t *testing.T) {
 		{"one strong replica", aio.Config{Nodes: 1, Consistency: aio.Strong}, cost{950, 57}, cost{390, 25}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			if testing.Short() && c.config.Nodes != 1 {
+				t.Skip("writes three times as much; run by make test-long")
+			}
 			c.config.Dir, c.config.Reconfigure, c.config.Buckets = t.TempDir(), true, oneBucket()
 			require.NoError(t, aiotest.Start(t, c.config).Close())
 			removeDaemons(t, c.config.Dir)

@@ -12,6 +12,9 @@ import (
 // TestCompile type-checks every rewritten package. One mutant that does not compile would
 // break all the others.
 func TestCompile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("type-checks all of impl twice; run by make test-long")
+	}
 	packages, err := Linked(t.Context(), "../..")
 	if err != nil || !slices.Contains(packages, "impl/s3api") || slices.Contains(packages, "impl/host/real") {
 		t.Fatalf("the simulator links %v: %v", packages, err)

@@ -11,6 +11,9 @@ import (
 )
 
 func TestConformance(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the first seeds of the scenario targeted run the same cases; run by make test-long")
+	}
 	job := engine.Job{Seed: 1, Options: map[string]string{"match": "*"}}
 	report, err := engine.Run(t, job, Conformance)
 	require.NoError(t, err)

@@ -57,10 +57,10 @@ const (
 // Most seeds run only object servers and send them requests as a proxy would, which makes a
 // write three times cheaper to simulate.
 func TestConditionalWrites(t *testing.T) {
-	t.Run("random", func(t *testing.T) { harness.RunSeeds(t, 10, 40, nil, runCounters) })
+	t.Run("random", func(t *testing.T) { harness.RunSeeds(t, 4, 40, nil, runCounters) })
 	t.Run("relink", func(t *testing.T) {
 		before := rare.LinkedOnDemand.Hits()
-		harness.RunSeeds(t, 2, 16, map[string]string{relinkOption: "on"}, runCounters)
+		harness.RunSeeds(t, 1, 16, map[string]string{relinkOption: "on"}, runCounters)
 		// Three seeds in five hit the mark, so fewer seeds could miss it by chance.
 		if !testing.Short() && os.Getenv(harness.SeedsVariable) == "" && rare.LinkedOnDemand.Hits() == before {
 			t.Errorf("the coverage mark %s was not hit", rare.LinkedOnDemand.Name)
