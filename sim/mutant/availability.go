@@ -19,7 +19,8 @@ func availabilityBugs() []Mutant {
 		inCases("cases=operator features=conditions", "health-ignores-voters", "apus health exits with 0 although a partition has lost its quorum of voters",
 			Edit{"impl/storage/health/findings.go", "r.VoterFindings(c.Voting(r))", "r.VoterFindings(NoVoting)"}),
 		inCases("cases=races consistency=strong features=conditions", "race-left-unsettled", "neither writes nor reads settle a race of conditional writes, so the object gets 503 once one node is down",
-			Edit{"impl/proxy/fanout/conditional_settle.go", "if len(ids) == 0 || c.ctx.Err() != nil {", "if true {"}),
+			Edit{"impl/proxy/fanout/conditional_settle.go", "if len(ids) == 0 || c.ctx.Err() != nil {", "if true {"},
+			Edit{"impl/proxy/fanout/conditional_settle.go", "caspaxos.OpWithdraw, promised,", "caspaxos.OpWithdraw, promised[:0],"}),
 		inCases("cases=operator features=conditions", "previous-ring-refused", "a proxy with the previous ring refuses conditional writes once the voters have followed the new ring",
 			Edit{"impl/lib/caspaxos/votes.go", "case v.Ring < latest.Ring && !next.sameDevices(latest):", "case v.Ring < latest.Ring && !next.sameDevices(latest):\n\t\treturn Step{Op: Wait}"}),
 	}

@@ -19,8 +19,14 @@ func exposureBugs() []Mutant {
 			Edit{dir + "part_access.go", "effectiveACL(have, aclForParts(have, req.Method, path, use))", "joinACLs(own, aclForParts(have, req.Method, path, use))"}),
 		one("s3-parts-of-old-versions-public", "exposure-parts-old", "readers of a bucket can read the parts of old versions",
 			Edit{dir + "part_access.go", "resp.Header.Get(uploadIDSysmeta) == id", `id != ""`}),
-		one("s3-copy-from-parts", "exposure-parts-copied", "copying from the parts container bypasses a Deny statement",
-			Edit{dir + "access.go", "partsBucket(o.bucket); parts {", `partsBucket(o.bucket); parts && o.key == "" {`}),
+		{
+			Name: "s3-copy-from-parts", Bug: "copying from the parts container bypasses a Deny statement",
+			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "exposure-parts-copied"},
+			Edits: []Edit{
+				{dir + "access.go", "partsBucket(o.bucket); parts {", `partsBucket(o.bucket); parts && o.key == "" {`},
+				{dir + "scope.go", "if isPart(path) && !addressesParts(req) {", `if isPart(path) && a.copySource.key == "" && !addressesParts(req) {`},
+			},
+		},
 		{
 			Name: "copied-link-reads-anything", Bug: "a copy of the link to a version is followed without authorization, whatever its target",
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "exposure-link-copied"},
