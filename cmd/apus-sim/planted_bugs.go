@@ -64,6 +64,7 @@ Run this command in the root of the source tree.`,
 			if list {
 				return l.list()
 			}
+			reserveProcs(jobs)
 			return l.run(cmd.Context())
 		},
 	}
