@@ -23,7 +23,7 @@ func exposureBugs() []Mutant {
 			Name: "s3-copy-from-parts", Bug: "copying from the parts container bypasses a Deny statement",
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "exposure-parts-copied"},
 			Edits: []Edit{
-				{dir + "access.go", "partsBucket(o.bucket); parts {", `partsBucket(o.bucket); parts && o.key == "" {`},
+				{dir + "access.go", `return s3err.AccessDenied.WithReason("parts")`, "a.copySource, a.sourceAllowed = o, true\n\t\treturn nil"},
 				{dir + "scope.go", "if isPart(path) && !addressesParts(req) {", `if isPart(path) && a.copySource.key == "" && !addressesParts(req) {`},
 			},
 		},

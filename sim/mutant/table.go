@@ -222,7 +222,7 @@ func bodyBugs() []Mutant {
 		}, {
 			Name:     "resumed-at-wrong-offset",
 			Bug:      "a download that resumes on another replica skips a byte",
-			Scenario: "cases", Options: options("mode=budget features=objects cases=requests"),
+			Scenario: "cases", Property: "model/content", Options: options("mode=budget features=objects cases=requests"),
 			Edits: []Edit{
 				{"impl/proxy/fanout/resume.go", "	requested := r.rangesToRequest()\n", "	r.ranges[0].Start++\n	requested := r.rangesToRequest()\n"},
 			},
