@@ -136,9 +136,11 @@ func (s *Server) handle(ctx context.Context, device, partition, hash string, bod
 		return nil, swift.E("replication.Serve", tmp, swift.NoDevice, err)
 	}
 	resp, err := s.run(ctx, d, c, call)
-	if swift.Is(err, swift.NotFound) || swift.Is(err, swift.Corrupt) {
-		// A database that was just quarantined is treated as missing.
+	switch {
+	case swift.Is(err, swift.Corrupt): // it has just been quarantined
 		resp, err = web.NewResponse(http.StatusNotFound), nil
+	case swift.Is(err, swift.NotFound):
+		resp, err = notFoundResponse(ctx, d)
 	}
 	if _, isSync := call.(Sync); isSync && err == nil {
 		resp.Header.Set(AcceptHeader, "yes")
@@ -195,20 +197,26 @@ func (s *Server) fileResponse(file string, err error) (*web.Response, error) {
 	return web.NewResponse(http.StatusNoContent), nil
 }
 
+// notFoundResponse responds to a call that has found no database. If the database is missing, the status is 404, which
+// makes a replicator send its whole file. If it is only hidden while its removal is being decided, or has been restored
+// meanwhile, the status is 503; see "Replicas being removed" in the package comment.
+func notFoundResponse(ctx context.Context, d Database) (*web.Response, error) {
+	switch missing, err := d.Missing(ctx); {
+	case err != nil:
+		return nil, err
+	case missing:
+		return web.NewResponse(http.StatusNotFound), nil
+	}
+	return web.NewResponse(http.StatusServiceUnavailable), nil
+}
+
 // run handles a call on a database that must exist. c is the same database if it is a
 // container, and otherwise nil.
-//
-// If the database is missing, the status is 404, which makes a replicator send its whole file. If it is only hidden
-// while its removal is being decided, the status is 503; see "Replicas being removed" in the package comment.
 func (s *Server) run(ctx context.Context, d Database, c *store.Container, call Call) (*web.Response, error) {
 	if exists, err := d.Exists(ctx); err != nil {
 		return nil, err
 	} else if !exists {
-		missing, err := d.Missing(ctx)
-		if missing {
-			return web.NewResponse(http.StatusNotFound), nil
-		}
-		return web.NewResponse(http.StatusServiceUnavailable), err
+		return notFoundResponse(ctx, d)
 	}
 	var err error
 	switch call := call.(type) {

@@ -41,7 +41,7 @@ func (b *Base) replicate(run Replicate) Method {
 		resp, err := run(ctx, t.Device, t.Partition, t.Account, req)
 		if err != nil {
 			resp = b.Fail(req, err)
-			// A 400 or 500 without this header means that the server does not know the call, as Python Swift's may not.
+			// Without this header, the caller takes a 400 or 500 for the response of a server that does not know the call.
 			resp.Header.Set(replicatorrpc.AcceptHeader, "yes")
 		}
 		return resp
