@@ -3,7 +3,7 @@
 // audits and updates the data that the other writes, and servers of both work in one cluster.
 //
 // "make interop" installs the dependencies and runs the tests; plain "go test" skips them.
-// "make test" runs those that do not call skipIfShort.
+// With -short, it runs only those that do not call skipIfShort.
 //
 // # Tests
 //
@@ -42,7 +42,7 @@
 //   - TestS3: A multipart upload started through one implementation's proxy can be completed
 //     through the other's.
 //   - TestMixedClusters: A cluster with both kinds of storage node passes every conformance case
-//     through either proxy; make test runs only a sample. That sample, one case per feature,
+//     through either proxy; -short runs only a sample. That sample, one case per feature,
 //     resource and verb, also runs with each proxy over the other's nodes, and on Python Swift
 //     alone as a control. Skipped cases are printed with reasons.
 //

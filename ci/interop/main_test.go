@@ -54,7 +54,7 @@ func requireInterop(t *testing.T) (*peer.Binaries, string) {
 	return b, dir
 }
 
-// skipIfShort leaves a test out of make test, where every Python process costs about a second.
+// skipIfShort leaves a test out of a run with -short, because every Python process costs about a second.
 func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

@@ -21,10 +21,10 @@ const Stride = 5
 // marks of their own. Those that check the most in the least time come first. Those that take ten times as long as the others appear once.
 var targeted = [Round]string{
 	"random", "conformance", "s3", "conformance", "aborted-downloads", "backend-api", "s3", "misplaced-objects",
-	"conformance", "node-crashes", "s3", "lost-fragments", "node-crashes", "random", "backend-api", "random",
-	"conflicting-rings", "ring-rebalance", "races", "sharded", "backend", "conditional-writes", "missed-writes", "random",
+	"conformance", "node-crashes", "s3", "lost-fragments", "races", "random", "resource-budgets", "linearizability",
+	"conflicting-rings", "ring-rebalance", "node-crashes", "sharded", "backend", "conditional-writes", "missed-writes", "random",
 	"lost-fragments", "conflicting-rings", "node-crashes", "memcached", "backend", "backend-api", "ring-rebalance", "lost-fragments",
-	"aborted-downloads", "iam", "races", "linearizability", "idle", "resource-budgets", "crash-points", "random",
+	"aborted-downloads", "iam", "races", "random", "idle", "backend-api", "crash-points", "random",
 	"heal", "random", "crash-points", "managed", "container-sync", "random", "majority-down", "random",
 	"aborted-downloads", "node-crashes", "misplaced-objects", "random", "conflicting-rings", "sharded", "random", "expirer-and-reaper",
 	"health-report", "random", "backend", "node-crashes", "managed", "memcached", "backend", "random",

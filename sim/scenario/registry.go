@@ -67,7 +67,7 @@ func (e *Entry) IgnoresDuration(options map[string]string) bool {
 func Registry() map[string]*Entry {
 	parts := []string{engine.PartsOption}[:1:1] // the capacity of 1 makes each append copy the slice
 	all := map[string]*Entry{
-		Default:              rotation(defaultScenario, "Used by make sim: mostly cases, and some seeds of access, backend, long and targeted. Takes seconds, for some seeds minutes."),
+		Default:              rotation(defaultScenario, "Used by make sim: mostly cases, and some seeds of access, backend and long. Every 32nd seed runs targeted. Takes seconds, for some seeds minutes."),
 		Long:                 preset("Several buckets meet faults for days, while the operator shards containers, changes rings or replaces disks.", "length=full"),
 		Mix:                  rotation(mixScenario, "Four of five seeds run general, and the fifth runs targeted. Takes seconds, for some seeds minutes."),
 		Targeted:             rotation(targetedScenario, "Each seed runs one of the scenarios other than general, most often random. Takes seconds, for some seeds minutes."),
