@@ -1,7 +1,7 @@
 # apus: OpenStack Swift in Go, its simulator and its conformance suite.
 #
 #   make            format check, vet, lint, unit tests
-#   make sim        run a fixed range of simulator seeds, in about three minutes
+#   make sim        run a fixed range of simulator seeds, in about five minutes
 #   make test       everything that must pass before a change lands
 #   make help       list the targets
 #
