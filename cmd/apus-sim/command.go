@@ -18,6 +18,7 @@ import (
 	"apus/sim/cover"
 	"apus/sim/engine"
 	"apus/sim/scenario"
+	"apus/sim/scenario/general"
 )
 
 // settings are the flags that most commands share.
@@ -82,6 +83,10 @@ func (s *settings) flags(cmd *cobra.Command) {
 	cmd.PreRun = func(cmd *cobra.Command, _ []string) {
 		if known := s.registry[s.scenario]; s.virtual > 0 && known != nil && known.IgnoresDuration(s.options.values) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "apus-sim: --for has no effect on scenario %s; --stop-after limits the time of apus-sim run\n", s.scenario)
+		}
+		_, hasPlan := s.options.values[general.PlanOption]
+		if _, hasProfile := s.options.values[general.ProfileOption]; hasPlan && hasProfile {
+			fmt.Fprintln(cmd.ErrOrStderr(), "apus-sim: --profile has no effect, because --plan gives all faults")
 		}
 	}
 }
