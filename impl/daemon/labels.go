@@ -43,7 +43,8 @@ func guardDevices(h, filterHost *host.Host, kind Kind, sw *config.Swift, own *co
 		return nil
 	}
 	g := NewGuard(h, kind.Server(), sw, own)
-	h.Admit, filterHost.Admit = g.Admit, g.Admit
+	g.Attach(h)
+	g.Attach(filterHost)
 	return g
 }
 

@@ -40,6 +40,22 @@ type Host struct {
 	Spares *Spares
 	// Admit, if not nil, returns why the process must not use the mounted device in a directory.
 	Admit func(dir string) error
+	// LimitTime, if not nil, returns now, or an earlier time if the other machines have not reached it; see ConfirmedNow.
+	LimitTime func(now time.Time) time.Time
+}
+
+// ConfirmedNow returns the time by which to discard old data, such as tombstones. It is earlier than the time of Clock
+// if that clock is ahead of the cluster's. It may have to wait for other machines.
+func (h *Host) ConfirmedNow() time.Time {
+	if h.LimitTime == nil {
+		return h.Clock.Now()
+	}
+	return h.LimitTime(h.Clock.Now())
+}
+
+// ConfirmsAge reports whether t lies more than age before ConfirmedNow. It never waits if t is recent.
+func (h *Host) ConfirmsAge(t time.Time, age time.Duration) bool {
+	return h.Clock.Now().Sub(t) > age && h.ConfirmedNow().Sub(t) > age
 }
 
 // NodeNet returns the network on which to connect to storage servers, which may require TLS.

@@ -107,6 +107,7 @@ type Disk struct {
 	due         time.Duration       // no dirty file is due for writeback before this time
 	lossy       map[*inode]struct{} // files whose writeback failed
 	wbErr       errseq              // writeback errors of all files
+	reported    *host.Stopwatch     // started when a call last returned one
 	log         []*change           // pending name transactions, oldest first
 	numPending  int                 // number of log entries that are not done
 	lastDirMove *change

@@ -38,7 +38,7 @@ func (f *File) Sync() error {
 		f.ino.flush()
 		delete(d.dirty, f.ino)
 	}
-	return c.fail(cmp.Or(f.ino.wbErr.checkAndAdvance(&f.fileErrMark), v.err))
+	return c.fail(cmp.Or(d.report(&f.ino.wbErr, &f.fileErrMark), v.err))
 }
 
 // Settled implements host.File.
@@ -48,7 +48,7 @@ func (f *File) Settled() error {
 		return err
 	}
 	defer f.mt.d.mu.Unlock()
-	return c.fail(f.ino.wbErr.checkAndAdvance(&f.fileErrMark))
+	return c.fail(f.mt.d.report(&f.ino.wbErr, &f.fileErrMark))
 }
 
 // SyncAll implements host.File.
@@ -92,7 +92,24 @@ func (d *Disk) syncAll(c *call, v verdict, since *mark) error {
 		clear(d.dirty)
 		d.commitAll()
 	}
-	return c.fail(cmp.Or(d.wbErr.checkAndAdvance(since), v.err))
+	return c.fail(cmp.Or(d.report(&d.wbErr, since), v.err))
+}
+
+// report returns the writeback error that was recorded after since, if any, and advances since. The disk must be locked.
+func (d *Disk) report(errors *errseq, since *mark) error {
+	err := errors.checkAndAdvance(since)
+	if err != nil {
+		d.reported = new(host.StartStopwatch())
+	}
+	return err
+}
+
+// ReportedErrorWithin reports whether a call has returned a writeback error in the last period. That can happen
+// long after the writeback has failed.
+func (d *Disk) ReportedErrorWithin(period time.Duration) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.reported != nil && d.reported.Elapsed() <= period
 }
 
 // SyncDir implements host.FS. After an error the names are still pending.

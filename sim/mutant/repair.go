@@ -95,7 +95,7 @@ func repairBugs() []Mutant {
 		short(foundWith("missed-writes", "features=mirror,swift operator=none", "sync-misses-posts", "container-sync does not send metadata that was later POSTed to an object (#1540884)", "model/attribute",
 			Edit{"impl/container/syncer/row.go", "err = j.put(ctx, o, changed)", "_, err = changed, j.put(ctx, o, data)"})),
 		short(foundByAbsence("tombstone-forgotten-early", "tombstones are reclaimed after half of reclaim_age, and a node that was down brings the objects back", "copies/removed",
-			Edit{"impl/storage/diskfile/reclaim.go", "Add(-d.m.cfg.ReclaimAge))", "Add(-d.m.cfg.ReclaimAge / 2))"})),
+			Edit{"impl/storage/diskfile/reclaim.go", "t.Time(), d.m.cfg.ReclaimAge)", "t.Time(), d.m.cfg.ReclaimAge/2)"})),
 		foundByBackend("objects rings=conflicting", "handed-over-crosswise", "two nodes with different rings revert a partition to each other, and then both delete it (#1897177)", "copies/lost",
 			Edit{"impl/object/replicator/handoff.go", "\tunlock, err := h.Device.LockPartition(ctx, h.Policy, h.Part, revertLockTimeout)\n", "	unlock, err := func() {}, error(nil)\n"}),
 		foundByBackend("objects", "time-of-post-misread", "for an object that the reconciler has moved, the receiver misreads a POST's timestamp as newer and rejects it every time (#2007643)", "healed objects/handoff",

@@ -41,7 +41,7 @@ func (v *visit) notifyShards(ctx context.Context) {
 // Usage is measured only on primaries, and not before the shard has been cleaved into.
 func (v *visit) updateRoot(ctx context.Context) error {
 	if v.hasOwn && v.own.State >= broker.ShardCleaved && v.index >= 0 {
-		now := v.host.Clock.Now()
+		now := v.host.ConfirmedNow()
 		reclaimed, err := v.db.Reclaim(ctx, swift.TimestampOf(now.Add(-v.reclaimAge)), swift.TimestampOf(now.Add(-2*v.reclaimAge)))
 		if err == nil {
 			err = v.load(ctx)

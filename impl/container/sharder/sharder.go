@@ -143,5 +143,5 @@ func (s *Sharder) now() swift.Timestamp { return swift.TimestampOf(s.host.Clock.
 // isOlder reports whether the timestamp in text lies more than age in the past.
 func (s *Sharder) isOlder(text string, age time.Duration) bool {
 	at, err := swift.ParseTimestamp(text)
-	return err == nil && s.host.Clock.Now().Sub(at.Time()) > age
+	return err == nil && s.host.ConfirmsAge(at.Time(), age)
 }

@@ -101,7 +101,7 @@ const eventTombstoneAge = time.Hour
 // nothing to replicate: the database is gone, or will be removed once its deletion is reported
 // to the account. Replicating it to peers that have already removed theirs would never end.
 func (s *dbTask) prepare(ctx context.Context) (exists, done bool, err error) {
-	now := s.host.Clock.Now()
+	now := s.host.ConfirmedNow()
 	age, syncAge := swift.TimestampOf(now.Add(-s.reclaimAge)), swift.TimestampOf(now.Add(-2*s.reclaimAge))
 	reclaimable := false
 	reclaimed, err := s.db.Reclaim(ctx, age, syncAge)

@@ -11,7 +11,6 @@ import (
 
 	"apus/impl/host"
 	"apus/impl/rare"
-	"apus/impl/swift"
 )
 
 // list returns the files in the hash directory, or nil if it does not exist.
@@ -45,12 +44,9 @@ func (o *Object) cleanup(files []string) OnDisk {
 			gone = append(gone, n)
 		}
 	}
-	old := d.reclaimBefore()
-	if d.log.ReplayPending() { // the log may hold the .data file or the commit that these files wait for
-		old = swift.Timestamp{}
-	}
+	awaitsReplay := d.log.ReplayPending() // the log may hold the .data file or the commit that these files wait for
 	for _, n := range have.Reclaimable {
-		if n.Timestamp.Before(old) && !o.mayBeNeeded(n) {
+		if !awaitsReplay && d.isPastReclaimAge(n.Timestamp) && !o.mayBeNeeded(n) {
 			gone = append(gone, n)
 			have.dropFragment(n)
 		}

@@ -239,7 +239,7 @@ func (v *packedView) holds(suffix string) (bool, error) {
 
 // hasAged reports whether a packed tombstone may have left a suffix hash through age, which invalidates nothing.
 func (v *packedView) hasAged(suffix string) bool {
-	aged, _ := v.contains(suffix, v.dev.reclaimBefore().After) // an error explains no change
+	aged, _ := v.contains(suffix, v.dev.isPastReclaimAge) // an error explains no change
 	return aged
 }
 

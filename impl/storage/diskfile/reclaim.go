@@ -9,15 +9,15 @@ import (
 	"apus/impl/swift"
 )
 
-// reclaimBefore returns the time before which a deletion is older than reclaim_age.
-func (d *Device) reclaimBefore() swift.Timestamp {
-	return swift.TimestampOf(d.m.host.Clock.Now().Add(-d.m.cfg.ReclaimAge))
+// isPastReclaimAge reports whether a timestamp is older than reclaim_age.
+func (d *Device) isPastReclaimAge(t swift.Timestamp) bool {
+	return d.m.host.ConfirmsAge(t.Time(), d.m.cfg.ReclaimAge)
 }
 
 // expired reports whether a tombstone has been kept for reclaim_age. A backdated tombstone's
 // age is measured from when it was written; see swift.Timestamp.BackdatedAt.
 func (d *Device) expired(tombstone swift.Timestamp) bool {
-	return tombstone.DeletedAt().Before(d.reclaimBefore())
+	return d.isPastReclaimAge(tombstone.DeletedAt())
 }
 
 // guardsLog reports whether replaying a write-ahead log could restore a file that the tombstone

@@ -466,7 +466,7 @@ func (r *rehash) hashObject(dir string, sum *suffixSum) error {
 	}
 	// Python Swift reclaims a tombstone by its timestamp alone. Hashing one that is kept for longer would
 	// have it pushed there in every pass. The suffix still differs from one that holds the deleted object.
-	if t := have.Tombstone; t != nil && t.Timestamp.Before(r.dev.reclaimBefore()) {
+	if t := have.Tombstone; t != nil && r.dev.isPastReclaimAge(t.Timestamp) {
 		have.Tombstone = nil
 	}
 	sum.add(&have)

@@ -43,6 +43,7 @@ type survey struct {
 	silent      []string // addresses
 	majority    bool     // of the devices has responded
 	noRing      bool     // the peers are unknown
+	clocks      machineClocks
 	age         host.Stopwatch
 }
 
@@ -91,18 +92,20 @@ func (g *Guard) askPeers() *survey {
 	responses := make([]*testimony, len(peers))
 	var wg sync.WaitGroup
 	for i, p := range peers {
-		if responses[i] = new(testimony); !p.Local {
+		if responses[i] = (&testimony{date: g.host.Clock.Now()}); !p.Local {
 			wg.Go(func() { responses[i] = ask(ctx, client, p.Addr) })
 		}
 	}
-	s := &survey{testimonies: []testimony{g.testify()}, noRing: g.cfg.Peers != nil && len(peers) == 0}
+	s := &survey{testimonies: []testimony{g.testify()}, noRing: g.cfg.Peers != nil && len(peers) == 0, clocks: machineClocks{}}
 	wg.Wait()
 	lead := 0 // of the devices that have responded over the others
 	for i, p := range peers {
 		if responses[i] == nil {
 			lead, s.silent = lead-p.Devices, append(s.silent, p.Addr)
+			s.clocks.add(p.Addr, time.Time{})
 		} else {
 			lead, s.testimonies = lead+p.Devices, append(s.testimonies, *responses[i])
+			s.clocks.add(p.Addr, responses[i].date)
 		}
 	}
 	s.majority, s.age = lead > 0 || len(s.silent) == 0, host.StartStopwatch()
@@ -119,6 +122,7 @@ func ask(ctx context.Context, client *backend.Client, addr string) *testimony {
 	}
 	defer resp.Discard()
 	w := &testimony{node: addr}
+	w.date, _ = web.ParseDate(resp.Header.Get("Date")) // without one, the server confirms no time
 	if resp.Header.Get(historyHeader) == "" {
 		if resp.Status >= http.StatusInternalServerError {
 			return nil

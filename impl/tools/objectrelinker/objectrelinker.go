@@ -210,7 +210,7 @@ func (a *arguments) run(ctx context.Context, h host.Host, switchUser SwitchUser,
 		h.Log = out.Logger(relinker.Section)
 	}
 	h.Log = logs.Configured(h.Log, logs.ReadOptions(opts, "", relinker.Section))
-	h.Admit = daemon.NewGuard(&h, daemon.ObjectServer, sw, opts).Admit
+	daemon.NewGuard(&h, daemon.ObjectServer, sw, opts).Attach(&h)
 	r, err := relinker.New(&h, sw, opts, nil)
 	if err != nil {
 		return err

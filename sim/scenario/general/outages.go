@@ -255,28 +255,8 @@ func (o *outages) mayHaveLostDataOn(node string) bool {
 	})
 }
 
-// reclaimsAllTombstones reports whether the clock of a storage node is ahead by reclaim_age; see docs/known-issues.md.
-func (p *period) reclaimsAllTombstones() bool {
-	movesNodeClock := p.hasPrefix("clock-") && strings.HasPrefix(p.Target, "node")
-	return movesNodeClock && catalog.ArgsOf(p.Event).Duration("by") >= harness.HealReclaimAge
-}
-
 func (p *period) mayLoseData() bool {
-	return p.reclaimsAllTombstones() ||
-		p.hasPrefix("disk-eio", "disk-rot", "disk-lost-write", "disk-misdirect", "disk-writeback", "disk-dropout", "disk-wipe", "database-")
-}
-
-// mayReportLateError reports whether a disk of the server at an address has failed writes. As on Linux, a file reports
-// that at its next sync, which may come long after the fault.
-func (o *outages) mayReportLateError(address string) bool {
-	for _, n := range o.run.cluster.Nodes() {
-		if strings.HasPrefix(address, n.IP+":") {
-			return slices.ContainsFunc(o.since(0), func(p *period) bool {
-				return p.hasPrefix("disk-eio", "disk-writeback") && strings.HasPrefix(p.Target, n.Name+"/")
-			})
-		}
-	}
-	return false
+	return p.hasPrefix("disk-eio", "disk-rot", "disk-lost-write", "disk-misdirect", "disk-writeback", "disk-dropout", "disk-wipe", "database-")
 }
 
 // failsReads reports whether a disk returns errors, for which a daemon quarantines a file.

@@ -59,9 +59,6 @@ func (d *planDriver) Apply(ctx context.Context, e plan.Event) (func(context.Cont
 		err := undo(ctx)
 		r.faulted = true
 		r.note("fault ends: %v", e)
-		if p.reclaimsAllTombstones() {
-			r.noteLostReplica()
-		}
 		if kind.Severity.Damages < catalog.Content { // otherwise its effect lasts until the repair
 			d.background.Go(func() { d.closeWhenReady(ctx, p) })
 		}

@@ -200,7 +200,7 @@ func (e *exchange) checkReplicas(alone bool) {
 		e.checkBucketDeletion(rec)
 	}
 	blamed = blamed && !slices.ContainsFunc(r.outages.since(r.convergedAt-abandonedTime), breaksConnections) // which leave dead connections in the pools
-	blamed = blamed && !(strings.HasPrefix(blame.Reason, "500") && r.outages.mayReportLateError(blame.Node))
+	blamed = blamed && !(strings.HasPrefix(blame.Reason, "500") && r.hasReportedWritebackError(blame.Node, e.begun))
 	if blamed && rec.Health == reference.Healthy && (!rec.Interrupted || rec.Abandoned) && (!rec.Delayed || rec.Abandoned && rec.Kind.Reads()) && alone {
 		e.bucket.violate("nodes/blamed", "during %v, the proxy counted an error against %s, although no node had a fault: %s", rec, blame.Node, blame.Reason)
 	}
@@ -388,4 +388,18 @@ func (r *run) onlyHandoffs(tag string) bool {
 		primaries := harness.Placement(r.cluster)(strings.TrimSuffix("object-"+w.policy, "-0"), r.cluster.Hasher().Hash(w.object))
 		return slices.ContainsFunc(primaries, func(d model.Device) bool { return d.Node == w.node })
 	})
+}
+
+// hasReportedWritebackError reports whether a disk of the server at an address has returned a writeback error since
+// a time. As on Linux, a file reports one at its next sync, which may come long after the fault.
+func (r *run) hasReportedWritebackError(address string, since time.Duration) bool {
+	for i, n := range r.cluster.Nodes() {
+		if strings.HasPrefix(address, n.IP+":") {
+			return slices.ContainsFunc(n.Devices, func(device string) bool {
+				d := r.cluster.Device(i, device)
+				return d != nil && d.ReportedErrorWithin(r.world.Now()-since)
+			})
+		}
+	}
+	return false
 }
