@@ -147,7 +147,7 @@ func (g *Group) New(h *host.Host, kind Kind, conf string, events *event.Sink) (*
 	if all.Nodes = h.Nodes; err != nil {
 		return nil, err
 	}
-	guard := guardDevices(h, &all, kind, common, own)
+	guard := Guard(kind, common, own, h, &all)
 	o := g.instrument(h, own, kind, common, events)
 	p := &buildEnv{
 		kind: kind, host: h, filterHost: &all, conf: file, own: own, swift: common, newConnGrace: g.NewConnGrace, drainTimeout: g.DrainTimeout,

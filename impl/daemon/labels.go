@@ -14,38 +14,58 @@ import (
 	"apus/impl/db/store"
 	"apus/impl/host"
 	"apus/impl/ring"
+	"apus/impl/storage/clustertime"
 	"apus/impl/storage/devices"
 	"apus/impl/storage/diskfile"
 	"apus/impl/storage/label"
 )
 
-// NewGuard returns the guard of the devices for a daemon or tool that works on the data of a
-// storage server. own is its section of that server's configuration.
-func NewGuard(h *host.Host, server Kind, sw *config.Swift, own *config.Section) *label.Guard {
+// Guard makes the hosts of a daemon or tool consult the other storage machines: about the time, and about the devices
+// if the daemon has any. own is its section of the configuration. The result is nil for a daemon without devices.
+func Guard(kind Kind, sw *config.Swift, own *config.Section, h *host.Host, others ...*host.Host) *label.Guard {
+	if !kind.HasDevices() {
+		swiftDir, noDevices := own.SwiftDir(), func(*ring.Ring) []*ring.Device { return nil }
+		setClusterClock(h, others, func() []label.Peer {
+			return peers(sw.Policies.Rings(h.FS, swiftDir), ringNames(ContainerServer, sw), noDevices)
+		})
+		return nil
+	}
+	server := kind.Server()
+	servers := serversInRings(h, server, sw, own)
+	setClusterClock(h, others, servers)
+	g := label.NewGuard(h, label.Config{
+		Devices: devices.ReadConfig(own), Data: LabelData(h, server, sw), Hasher: sw.Hasher, SwiftDir: own.SwiftDir(),
+		ReclaimAge: reclaimAge(server, own), Peers: servers,
+	})
+	for _, one := range append(others, h) {
+		one.Admit = g.Admit
+	}
+	return g
+}
+
+func setClusterClock(h *host.Host, others []*host.Host, servers func() []label.Peer) {
+	clock := clustertime.New(h, servers)
+	for _, one := range append(others, h) {
+		one.ClusterClock = clock
+	}
+}
+
+// serversInRings returns a function that lists the storage servers of one kind. The rings are rarely needed, and not retained.
+func serversInRings(h *host.Host, server Kind, sw *config.Swift, own *config.Section) func() []label.Peer {
 	port := defaultPorts[server]
 	perPort, _ := strconv.Atoi(strings.TrimSpace(own.String("servers_per_port", "")))
 	if _, err := strconv.ParseUint(strings.TrimSpace(own.String("bind_port", "0")), 10, 16); perPort > 0 || err != nil {
 		port = 0 // any; an invalid one is an error only for the daemons that need it
 	}
 	machine, swiftDir := devices.ReadMachine(own, int(port)), own.SwiftDir()
-	return label.NewGuard(h, label.Config{
-		Devices: devices.ReadConfig(own), Data: LabelData(h, server, sw), Hasher: sw.Hasher, SwiftDir: swiftDir, ReclaimAge: reclaimAge(server, own),
-		Peers: func() []label.Peer {
-			return peers(h, machine, sw.Policies.Rings(h.FS, swiftDir), ringNames(server, sw)) // the rings are rarely needed, and not retained
-		},
-	})
-}
-
-// guardDevices makes the hosts of a daemon and of its filters consult a new guard, which it returns.
-// It returns nil for a daemon without devices.
-func guardDevices(h, filterHost *host.Host, kind Kind, sw *config.Swift, own *config.Section) *label.Guard {
-	if !kind.HasDevices() {
-		return nil
+	localDevices := func(r *ring.Ring) []*ring.Device {
+		replicated, _ := machine.Local(h.Net, r) // on error, this node is asked like any other
+		served, _ := machine.Served(h.Net, r)
+		return append(replicated, served...)
 	}
-	g := NewGuard(h, kind.Server(), sw, own)
-	g.Attach(h)
-	g.Attach(filterHost)
-	return g
+	return func() []label.Peer {
+		return peers(sw.Policies.Rings(h.FS, swiftDir), ringNames(server, sw), localDevices)
+	}
 }
 
 // LabelData describes the data of a storage server to package label.
@@ -77,16 +97,14 @@ func reclaimAge(server Kind, own *config.Section) time.Duration {
 }
 
 // peers returns the servers in the named rings. A ring that cannot be loaded has none.
-func peers(h *host.Host, machine devices.Machine, rings *ring.Store, names []string) (all []label.Peer) {
+func peers(rings *ring.Store, names []string, localDevices func(*ring.Ring) []*ring.Device) (all []label.Peer) {
 	disks, local := map[string]map[string]bool{}, map[string]bool{} // by address
 	for _, name := range names {
 		r, err := rings.Ring(name)
 		if err != nil {
 			continue
 		}
-		replicated, _ := machine.Local(h.Net, r) // on error, this node is asked like any other
-		served, _ := machine.Served(h.Net, r)
-		for _, d := range append(replicated, served...) {
+		for _, d := range localDevices(r) {
 			local[d.ReplicationAddr()] = true
 		}
 		for _, d := range r.Devices() {

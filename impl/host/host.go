@@ -40,17 +40,17 @@ type Host struct {
 	Spares *Spares
 	// Admit, if not nil, returns why the process must not use the mounted device in a directory.
 	Admit func(dir string) error
-	// LimitTime, if not nil, returns now, or an earlier time if the other machines have not reached it; see ConfirmedNow.
-	LimitTime func(now time.Time) time.Time
+	// ClusterClock may be nil; see ConfirmedNow.
+	ClusterClock Clock
 }
 
-// ConfirmedNow returns the time by which to discard old data, such as tombstones. It is earlier than the time of Clock
-// if that clock is ahead of the cluster's. It may have to wait for other machines.
+// ConfirmedNow returns the time by which to discard old data, such as tombstones. That is the time of Clock, unless the
+// other machines have not reached it. It may wait for them, and lies in 1970 if they have never responded.
 func (h *Host) ConfirmedNow() time.Time {
-	if h.LimitTime == nil {
+	if h.ClusterClock == nil {
 		return h.Clock.Now()
 	}
-	return h.LimitTime(h.Clock.Now())
+	return h.ClusterClock.Now()
 }
 
 // ConfirmsAge reports whether t lies more than age before ConfirmedNow. It never waits if t is recent.

@@ -10,7 +10,7 @@ func resurrectionBugs() []Mutant {
 		foundByBackend("objects", "backdated-tombstone-reclaimed", "a backdated tombstone is reclaimed at once, and a node that was down brings the object back", "copies/order",
 			Edit{"impl/storage/diskfile/reclaim.go", "(tombstone.DeletedAt())", "(tombstone)"}),
 		foundWithPlan(clockFarAhead, "reclaimed-by-own-clock", "a storage node whose clock is ahead by reclaim_age forgets its deletions at once", "copies/order",
-			Edit{"impl/storage/label/clock.go", "		return c.clusterTime()\n", "		return now\n"}),
+			Edit{"impl/storage/clustertime/clustertime.go", "	return s.clusterTime()\n", "	return local\n"}),
 		foundByBackend("rows", "backdated-row-reclaimed", "a backdated deleted row is reclaimed at once, and a replica that was down lists the object again", "copies/lost",
 			Edit{"impl/db/broker/lifecycle.go", "swift.DeletionOffsets(t)", "swift.DeletionOffsets(swift.NewTimestamp(swift.MaxTicks, 0))"}),
 		foundByBackend("objects", "tombstone-gone-before-log", "a tombstone is reclaimed while another worker's write-ahead log holds the object, and replay restores it", "copies/order",

@@ -69,7 +69,7 @@ func (p *pass) container(ctx context.Context, g *panics.Group, name string) {
 	}
 }
 
-func (p *pass) tooOld(t time.Time) bool { return p.host.Clock.Now().Sub(t) > p.reclaimAge }
+func (p *pass) tooOld(t time.Time) bool { return p.host.ConfirmsAge(t, p.reclaimAge) }
 
 func (p *pass) entry(ctx context.Context, g *panics.Group, queue string, row internalclient.Object) {
 	at, err := time.Parse("2006-01-02T15:04:05.999999", row.LastModified)

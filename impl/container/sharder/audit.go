@@ -69,7 +69,7 @@ func (v *visit) auditRoot() bool {
 // isRecentSplit reports whether one range is a child of the other that is younger than reclaim_age.
 // The root may learn of the child's state before that of the parent.
 func (v *visit) isRecentSplit(a, b broker.ShardRange) bool {
-	return shardranges.IsChild(a, b) && !v.isOlder(a.Timestamp, v.reclaimAge) || shardranges.IsChild(b, a) && !v.isOlder(b.Timestamp, v.reclaimAge)
+	return shardranges.IsChild(a, b) && !v.isPastReclaimAge(a.Timestamp) || shardranges.IsChild(b, a) && !v.isPastReclaimAge(b.Timestamp)
 }
 
 // fullAuditInterval is how often a shard for which nothing is pending is audited with all replicas of its
@@ -116,7 +116,7 @@ func (v *visit) auditShard(ctx context.Context) error {
 	}
 	v.rootBehind = i >= 0 && v.own.Supersedes(ranges[i])
 	v.audited[v.replica.File] = i >= 0 && !v.rootBehind && ranges[i].Deleted == v.own.Deleted
-	if v.own.State < broker.ShardSharded || v.own.Deleted == 0 || !v.isOlder(v.own.Timestamp, v.reclaimAge) || !v.empty {
+	if v.own.State < broker.ShardSharded || v.own.Deleted == 0 || !v.isPastReclaimAge(v.own.Timestamp) || !v.empty {
 		return nil
 	}
 	if v.autoShard && v.index == 0 && v.own.IsSharding() {

@@ -130,7 +130,7 @@ func (v *visit) refreshContext(ctx context.Context) (key string, err error) {
 // container, and clients accept only so many. The context with the key inUse is kept.
 func (v *visit) removeOldContexts(ctx context.Context, inUse string) error {
 	old := slices.DeleteFunc(v.contexts(), func(c storedContext) bool {
-		return c.key == inUse || !v.isOlder(c.timestamp, v.reclaimAge) && !(c.done() && v.isOlder(c.timestamp, v.shardedTimeout))
+		return c.key == inUse || !v.isPastReclaimAge(c.timestamp) && !(c.done() && v.isOlder(c.timestamp, v.shardedTimeout))
 	})
 	if len(old) == 0 {
 		return nil

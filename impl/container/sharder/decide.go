@@ -91,7 +91,7 @@ func (v *visit) agree(ctx context.Context, planner func(layout) plan) error {
 		return err
 	}
 	// A decision may only seem old because of a wrong clock, and still be known to one replica alone.
-	expired := log.expire(func(d decision) bool { return v.isOlder(d.Timestamp, v.reclaimAge) })
+	expired := log.expire(func(d decision) bool { return v.isPastReclaimAge(d.Timestamp) })
 	unknown := len(expired) > 0 && !v.hasAny(expired[len(expired)-1].Ranges)
 	// A replica on a new disk cannot tell whether the log is about an earlier container of this name.
 	if err := v.learnFromPeers(ctx, unknown || log.Sequence > 0 && v.with(log.ranges()).own.Epoch == nil); err != nil {

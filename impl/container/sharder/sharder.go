@@ -143,5 +143,11 @@ func (s *Sharder) now() swift.Timestamp { return swift.TimestampOf(s.host.Clock.
 // isOlder reports whether the timestamp in text lies more than age in the past.
 func (s *Sharder) isOlder(text string, age time.Duration) bool {
 	at, err := swift.ParseTimestamp(text)
-	return err == nil && s.host.ConfirmsAge(at.Time(), age)
+	return err == nil && s.host.Clock.Now().Sub(at.Time()) > age
+}
+
+// isPastReclaimAge reports whether the timestamp in text is so old that what it dates may be discarded.
+func (s *Sharder) isPastReclaimAge(text string) bool {
+	at, err := swift.ParseTimestamp(text)
+	return err == nil && s.host.ConfirmsAge(at.Time(), s.reclaimAge)
 }

@@ -185,7 +185,7 @@ func (v *visit) process(ctx context.Context) error {
 
 // isAbandoned reports whether the container was deleted more than reclaim_age ago.
 func (v *visit) isAbandoned() bool {
-	return v.info.Deleted() && v.isOlder(v.info.DeleteTimestamp.Normal(), v.reclaimAge)
+	return v.info.Deleted() && v.isPastReclaimAge(v.info.DeleteTimestamp.Normal())
 }
 
 // shard advances the sharding or shrinking of the container, if that has been decided.

@@ -251,7 +251,7 @@ func (c *Collector) examine(ctx context.Context, finder *multipart.Finder, name 
 		case !record.Stored():
 			return Freed{}, c.store.DropHint(ctx, hint)
 		}
-		found, err := check(ctx, finder, record, c.cfg.ReclaimAge)
+		found, err := check(ctx, finder, record, func(t time.Time) bool { return c.host.ConfirmsAge(t, c.cfg.ReclaimAge) })
 		if err == nil {
 			err = found.policyErr
 		}

@@ -37,7 +37,9 @@ type findings struct {
 // It also repairs what a failed request has left. It marks the record as completed if a manifest was written, aborts the
 // upload if its bucket's deletion has ended it, and otherwise reopens a record whose lease has expired. It deletes the
 // marker of a closed record.
-func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclaimAge time.Duration) (*findings, error) {
+//
+// reclaimed reports whether a time lies more than reclaim_age in the past.
+func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclaimed func(time.Time) bool) (*findings, error) {
 	// The marker is read first: a Python proxy deletes it after it has written the manifest.
 	marker, open, err := f.Head(ctx, r.Marker())
 	if err != nil {
@@ -69,7 +71,6 @@ func check(ctx context.Context, f *multipart.Finder, r *multipart.Record, reclai
 	}
 	// An object that the primaries lack may be on handoff nodes, unless they have its tombstone
 	// or would have reclaimed that by now.
-	reclaimed := func(since time.Time) bool { return f.Clock.Now().Sub(since) > reclaimAge }
 	assert.That(r.State != multipart.Completing && r.State != multipart.Replacing, "an expired lease is resolved before its upload is judged", r.State)
 	found := &findings{record: r, refs: refs}
 	switch written, _ := swift.ParseTimestamp(r.Timestamp); {
@@ -187,7 +188,7 @@ func CollectNow(ctx context.Context, f *multipart.Finder, r *multipart.Record) (
 	if r.State != multipart.Completed && hint != nil && hint.Completing && f.Clock.Now().Sub(hint.Queued()) < MaxManifestWrite {
 		return Freed{}, nil
 	}
-	found, err := check(ctx, f, r, swiftReclaimAge)
+	found, err := check(ctx, f, r, func(t time.Time) bool { return f.Clock.Now().Sub(t) > swiftReclaimAge })
 	if err != nil {
 		return Freed{}, err
 	}

@@ -98,7 +98,7 @@ const markTicks = quorum.Margin - 2
 
 // reclaimable reports whether a row has been due for longer than reclaim_age.
 func (p *pass) reclaimable(t task) bool {
-	return p.now().Ticks()-t.at.Ticks() > int64(p.reclaimAge.Seconds()*swift.TicksPerSecond)
+	return p.host.ConfirmsAge(t.at.Time(), p.reclaimAge)
 }
 
 func (p *pass) now() swift.Timestamp { return swift.TimestampOf(p.host.Clock.Now()) }

@@ -231,7 +231,7 @@ func (o *Object) holdPromise(p *Promise, files []string, syncErr error) (done fu
 	if b != nil {
 		var last swift.Timestamp
 		last, err = o.lastWriteAnywhere(files)
-		if reported := b.state.Promise(key.name).Reported; last.IsZero() && o.dev.expired(reported) {
+		if reported := b.state.Promise(key.name).Reported; last.IsZero() && !reported.IsZero() && o.dev.expired(reported) {
 			last = reported // a tombstone has been reclaimed since, as storing a fragment does
 		}
 		if err == nil && b.state.Membership.CanAccept(b.state.Promise(key.name), last, p.Ballot, p.By) {

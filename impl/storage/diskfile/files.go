@@ -112,7 +112,7 @@ func (o *Object) unconfirmedWithin(n Name, age time.Duration) bool {
 	if err != nil {
 		return !notExist(err)
 	}
-	return info.ModTime().After(o.dev.m.host.Clock.Now().Add(-age))
+	return !o.dev.m.host.ConfirmsAge(info.ModTime(), age)
 }
 
 // removeFile removes an obsolete file and reports whether it is gone. A failure is harmless;

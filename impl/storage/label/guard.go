@@ -40,13 +40,7 @@ type Guard struct {
 	surveyed  atomic.Pointer[survey]
 	keeping   atomic.Bool               // Keep is running
 	deletedAt atomic.Pointer[time.Time] // when the server last accepted a deletion
-
-	checkingClock singleflight.Group
-	clockChecked  atomic.Pointer[clockCheck]
 }
-
-// Attach makes a host consult the guard.
-func (g *Guard) Attach(h *host.Host) { h.Admit, h.LimitTime = g.Admit, g.LimitTime }
 
 // NewGuard returns a Guard. It does no I/O.
 func NewGuard(h *host.Host, cfg Config) *Guard {

@@ -119,7 +119,6 @@ type testimony struct {
 	ReclaimAge float64   `json:"reclaim_age"` // seconds
 	Devices    []History `json:"devices"`
 	node       string
-	date       time.Time // of the response, which Python Swift's servers have too
 }
 
 // missed returns what the testimony proves a device with history h to have missed, or nil.

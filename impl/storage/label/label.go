@@ -24,12 +24,6 @@
 // A node that runs but cannot reach a majority goes on serving, since it may be the only survivor.
 // It is judged as soon as it reaches a witness.
 //
-// # Clocks
-//
-// A node whose clock is ahead would reclaim tombstones that other devices still need. Their age is therefore
-// measured by a time that a majority of the machines has reached; see [Guard.LimitTime]. A process that has
-// never heard from a majority reclaims nothing.
-//
 // Python Swift and releases before 0.4 keep no history. A file that is newer than the label shows that one
 // of them has served the device. Databases without a label are dated by the device's objects too, and
 // are taken as current if it has none. As a peer, Python Swift counts toward the majority, but is no witness.

@@ -37,13 +37,22 @@ type Peer struct {
 	Local   bool // it has the devices of this process
 }
 
+// SamplePeers returns the servers to ask: all of them, or a random sample that stands for a large cluster.
+func SamplePeers(all []Peer) []Peer {
+	if len(all) <= maxPeers {
+		return all
+	}
+	peers := slices.Clone(all)
+	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
+	return peers[:maxPeers]
+}
+
 // survey holds the responses of the peers.
 type survey struct {
 	testimonies []testimony
 	silent      []string // addresses
 	majority    bool     // of the devices has responded
 	noRing      bool     // the peers are unknown
-	clocks      machineClocks
 	age         host.Stopwatch
 }
 
@@ -79,11 +88,7 @@ func (g *Guard) survey() *survey {
 func (g *Guard) askPeers() *survey {
 	var peers []Peer
 	if g.cfg.Peers != nil {
-		peers = slices.Clone(g.cfg.Peers())
-	}
-	if len(peers) > maxPeers {
-		rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-		peers = peers[:maxPeers]
+		peers = SamplePeers(g.cfg.Peers())
 	}
 	client := backend.New(g.host.NodeNet(), backend.Config{ConnTimeout: peerTimeout})
 	defer client.Close()
@@ -92,20 +97,18 @@ func (g *Guard) askPeers() *survey {
 	responses := make([]*testimony, len(peers))
 	var wg sync.WaitGroup
 	for i, p := range peers {
-		if responses[i] = (&testimony{date: g.host.Clock.Now()}); !p.Local {
+		if responses[i] = new(testimony); !p.Local {
 			wg.Go(func() { responses[i] = ask(ctx, client, p.Addr) })
 		}
 	}
-	s := &survey{testimonies: []testimony{g.testify()}, noRing: g.cfg.Peers != nil && len(peers) == 0, clocks: machineClocks{}}
+	s := &survey{testimonies: []testimony{g.testify()}, noRing: g.cfg.Peers != nil && len(peers) == 0}
 	wg.Wait()
 	lead := 0 // of the devices that have responded over the others
 	for i, p := range peers {
 		if responses[i] == nil {
 			lead, s.silent = lead-p.Devices, append(s.silent, p.Addr)
-			s.clocks.add(p.Addr, time.Time{})
 		} else {
 			lead, s.testimonies = lead+p.Devices, append(s.testimonies, *responses[i])
-			s.clocks.add(p.Addr, responses[i].date)
 		}
 	}
 	s.majority, s.age = lead > 0 || len(s.silent) == 0, host.StartStopwatch()
@@ -122,7 +125,6 @@ func ask(ctx context.Context, client *backend.Client, addr string) *testimony {
 	}
 	defer resp.Discard()
 	w := &testimony{node: addr}
-	w.date, _ = web.ParseDate(resp.Header.Get("Date")) // without one, the server confirms no time
 	if resp.Header.Get(historyHeader) == "" {
 		if resp.Status >= http.StatusInternalServerError {
 			return nil

@@ -210,7 +210,7 @@ func (a *arguments) run(ctx context.Context, h host.Host, switchUser SwitchUser,
 		h.Log = out.Logger(relinker.Section)
 	}
 	h.Log = logs.Configured(h.Log, logs.ReadOptions(opts, "", relinker.Section))
-	daemon.NewGuard(&h, daemon.ObjectServer, sw, opts).Attach(&h)
+	daemon.Guard(daemon.ObjectServer, sw, opts, &h)
 	r, err := relinker.New(&h, sw, opts, nil)
 	if err != nil {
 		return err
