@@ -200,7 +200,7 @@ func TestInit(t *testing.T) {
 	if m.pid("object-updater") == before {
 		t.Error("the old updater is still running")
 	}
-	if err := os.WriteFile(m.path("etc", "proxy-server.conf"), []byte("[DEFAULT]\n"), 0o600); err != nil {
+	if err := os.WriteFile(m.path("etc", "proxy-server.conf"), []byte("[DEFAULT]\nswift_dir = "+m.path("etc")+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	reload, err := exec.Command(m.path("bin", "swift-reload"), strconv.Itoa(m.pid("proxy-server"))).CombinedOutput()
