@@ -24,7 +24,8 @@ func exposureBugs() []Mutant {
 			Scenario: "s3", Property: "conformance", Options: map[string]string{"match": "exposure-parts-copied"},
 			Edits: []Edit{
 				{dir + "access.go", `return s3err.AccessDenied.WithReason("parts")`, "a.copySource, a.sourceAllowed = o, true\n\t\treturn nil"},
-				{dir + "scope.go", "if isPart(path) && !addressesParts(req) {", `if isPart(path) && a.copySource.key == "" && !addressesParts(req) {`},
+				{dir + "scope.go", "if isPart(path) && !addressesParts(req) {",
+					"if path.Container == a.copySource.bucket {\n\t\treturn true\n\t}\n\tif isPart(path) && !addressesParts(req) {"},
 			},
 		},
 		{

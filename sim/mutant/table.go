@@ -270,7 +270,7 @@ func lifetimeBugs() []Mutant {
 		{
 			Name:     "expired-shown",
 			Bug:      "an object is served for three seconds after it has expired",
-			Scenario: "random", Options: options("profile=calm operator=none features=expiry"), Property: "model/attribute",
+			Scenario: "cases", Options: options("mode=calm features=expiry"),
 			Edits: []Edit{{
 				"impl/storage/diskfile/open_cached.go", "m.DeleteAt() <= opt.Now", "m.DeleteAt()+3 <= opt.Now",
 			}},

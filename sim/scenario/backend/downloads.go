@@ -59,8 +59,12 @@ func (rd *round) pauseDownloads(it *item) error {
 		rd.flipBits(it)
 	}
 	var open []*http.Response
-	for range downloads {
-		resp, err := client.Send(rd.ctx, http.MethodGet, "/v1"+swift.QuotePath(it.path.String()), "", nil)
+	for n := range downloads {
+		header := harness.Header{}
+		if n%2 == 1 { // the servers must verify this range like a plain GET
+			header["Range"] = "bytes=0-"
+		}
+		resp, err := client.Send(rd.ctx, http.MethodGet, "/v1"+swift.QuotePath(it.path.String()), "", header)
 		if err != nil {
 			return err
 		}
@@ -73,11 +77,12 @@ func (rd *round) pauseDownloads(it *item) error {
 	for _, resp := range open {
 		body, err := io.ReadAll(resp.Body)
 		rd.note(it, "a download ends with %d and %d of %d bytes: %v", resp.StatusCode, len(body), len(want.body), err)
-		switch complete := err == nil && resp.StatusCode == http.StatusOK; {
+		begun := resp.StatusCode == http.StatusOK || resp.StatusCode == http.StatusPartialContent
+		switch complete := err == nil && begun; {
 		case rd.failed(), it.corrupt && !rd.verifiesReads:
 		case complete && string(body) != want.body:
 			rd.violate("model/content", it, "a download has ended without an error, but does not have the content of the %v", want)
-		case resp.StatusCode == http.StatusOK && !it.corrupt && !strings.HasPrefix(want.body, string(body)):
+		case begun && !it.corrupt && !strings.HasPrefix(want.body, string(body)):
 			rd.violate("model/content", it, "a download has broken off, and what it has delivered is not the beginning of the %v", want)
 		case !complete && spared && !it.corrupt:
 			rd.violate("model/unavailable", it, "a download has failed, although enough nodes have had the %v", want)
