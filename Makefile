@@ -66,7 +66,7 @@ vet:
 # staticcheck is pinned in ci/tools/go.mod.
 lint:
 	$(GO) test ./ci/lint
-	$(GO) tool -modfile=ci/tools/go.mod staticcheck $(PKGS)
+	$(GO) tool -modfile=ci/tools/go.mod staticcheck $(STATICCHECK_FLAGS) $(PKGS)
 
 unit:
 	$(GO) test -short $(PKGS)
@@ -90,7 +90,7 @@ test:
 # into $(OUT).
 include sim/engine/engine.mk
 
-## sim: run the seeds that make test requires, or SEEDS seeds, or fresh seeds for the duration FOR;
+## sim: run a fixed range of seeds, or SEEDS seeds, or fresh seeds for the duration FOR;
 ## FIRST is the first seed (1, or random with FOR); exit 1 on a violation
 sim: $(SIM)
 	$(strip $(SIM) run --first $(FIRST) $(addprefix --seeds ,$(or $(SEEDS),$(if $(FOR),,$(FIXED_SEEDS)))) \
@@ -141,7 +141,7 @@ mutate: $(SIM)
 
 ##@ Further tests
 
-## test-long: run all Go tests at full length, including those of e2e, interop and docker-test that make test skips
+## test-long: run the stages of make test at full length, and the slow tests that it leaves out, such as those of e2e and interop
 test-long:
 	ci/test long
 
@@ -329,7 +329,7 @@ aio-image: build
 	ci/package/aio/rootfs $(BIN)
 	docker build -t apus-aio --target with-shell -f ci/package/aio/Dockerfile $(BIN)
 
-# The number of seeds that make sim and make test run. The first 24 include cases, long, backend and access.
+# The number of seeds that make sim runs. The first 24 include cases, long, backend and access.
 FIXED_SEEDS := 24
 
 ## cross: vet the portable packages for macOS and Windows, and build apus and apus-conform for them in out/cross

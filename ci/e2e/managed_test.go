@@ -168,6 +168,9 @@ func (m *managed) checkData(machines ...int) {
 
 // "make cluster-test" and the simulator's scenario "managed" move data; this test takes no step that must wait.
 func TestManagedCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs three machines for two minutes; run by make e2e")
+	}
 	m := startManaged(t)
 	s := login(t, m.client(1))
 	s.storage = strings.Replace(s.storage, m.network+"1", m.network+"3", 1)

@@ -60,6 +60,9 @@ func TestTable(t *testing.T) {
 // compile proves nothing, and an edit may still apply although the surrounding function has
 // changed.
 func TestCompile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compiles impl once more; run by make test-long")
+	}
 	module, err := filepath.Abs(filepath.Join("..", ".."))
 	if err != nil {
 		t.Fatal(err)
