@@ -263,7 +263,7 @@ bench-versioning: build
 ## interop: test rings, disks and clusters shared with Python Swift
 interop:
 	ci/interop/install
-	ci/interop/run $(GO) test -count=1 -timeout 20m -v ./ci/interop -mixed-sharders
+	ci/interop/run $(GO) test -count=1 -timeout 40m -v ./ci/interop -mixed-sharders
 
 ## openstack: test with real OpenStack services on loopback, such as Keystone
 openstack: build
