@@ -13,7 +13,7 @@ func objectLockBugs() []Mutant {
 			Edit{rules, "min(seconds, lastSecond)", "seconds"},
 			Edit{rules, "until = time.Unix(lastSecond, 0)", "until = time.Unix(lastSecond+1, 0)"},
 			Edit{rules, "!next.Until.Before(r.Until)", "next.Date() >= r.Date()"}),
-		inCases("mode=calm features=multipart,versioning,lock,tags", "lock-skipped-by-expirer", "the expirer deletes a locked object that a static large object named as a segment",
+		foundWith("general", "mode=calm operator=none fuzz=on features=tags", "lock-skipped-by-expirer", "the expirer deletes a locked object that a static large object named as a segment", "model/missing",
 			Edit{"impl/proxy/object_lock.go", `case !c.hasObjectLock(t, bucket) && (!deletes || t.container.VersionsContainer() == ""):`, "case c.stamped || !deletes:\n\t\tobjectlock.SetChecked(h)"}),
 		foundWith("general", "mode=calm operator=none fuzz=on features=tags", "lock-dropped-by-stale-post", "a POST through a proxy whose cached settings predate Object Lock removes the lock", "model/missing",
 			Edit{"impl/object/post.go", "	if !c.boolHeader(metaupdate.ExclusiveHeader) {", "	if c.boolHeader(swift.BackendReplication) {"}),

@@ -17,7 +17,8 @@ import (
 // This file lets the operator change rings or replace disks without waiting for replication, and forget machines.
 // A strong policy may then refuse requests, but must not respond wrongly. One change as the manual describes it is no excuse.
 
-// drawRebalance adds one change of the rings to a case. One node fails at any time after it.
+// drawRebalance adds one change of the rings to a case. Either one node fails at any time after it, or
+// the new rings reach one proxy only at the end, when the voters have long followed them.
 func (c *smallCase) drawRebalance() {
 	r, at := c.run, min(c.laterRound(), c.laterRound())
 	names := []string{harness.ObjectRing(0), "container"}
@@ -26,6 +27,16 @@ func (c *smallCase) drawRebalance() {
 	}
 	names = pick(c.rng, names, names, names[:1], names[1:])
 	c.repeatsWrites = true
+	if c.rng.IntN(3) == 0 {
+		text := fmt.Sprint("a replica of each partition moves in the rings ", names, ", which do not reach proxy2, and the replicators run twice")
+		c.schedule(at, beforeRound, text, func(ctx context.Context) error {
+			err := c.moveReplica(names, []string{"proxy2"})
+			c.replicate(ctx)
+			c.replicate(ctx)
+			return err
+		})
+		return
+	}
 	c.schedule(at, beforeRound, fmt.Sprint("a replica of each partition moves in the rings ", names), func(context.Context) error { return c.moveReplica(names, nil) })
 	from := at + c.rng.IntN(3)
 	if c.rng.IntN(3) == 0 {
