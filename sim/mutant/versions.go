@@ -30,6 +30,7 @@ func s3VersioningBugs() []Mutant {
 		in("s3", writes, "s3-marker-hides-for-good", "an object stays hidden when its last delete marker is deleted",
 			Edit{relink, "\tif !cur.Absent() && !cur.LinksTo(id) {", "\tif !cur.LinksTo(id) {"}),
 		in("s3", writes, "s3-suspended-put-drops-versions", "a PUT with versioning suspended deletes versions that are not the null version",
+			Edit{null, "	swift.ListingFilter{Parameter: versioned.NullParameter}.SetHeader(list.Request.Header)\n", ""},
 			Edit{null, "ok && row.TakeNull(id.Internal())", "ok"}),
 		in("s3", writes, "s3-replaced-null-returns", "a null version that was replaced with versioning suspended comes back",
 			Edit{versioningDir + "eventual_null.go", "	for _, id := range ids {\n", "	for _, id := range ids[:0] {\n"}),
