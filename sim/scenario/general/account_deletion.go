@@ -60,6 +60,9 @@ func (t *accountDeletion) overlap(ctx context.Context, p *phase, turn int) {
 		_, _, _ = t.late.Do(ctx, http.MethodPut, "/plain/early", "content", nil) // so that this proxy caches the account
 		begun, noisy := t.world.Now(), t.scheduler.Noisy()
 		status, _, _ := t.admin.Do(ctx, http.MethodDelete, "", "", nil) // the repair must complete a deletion that any replica has
+		if status == http.StatusBadRequest || status == http.StatusMethodNotAllowed {
+			t.violate("model/refused", deletedAccount, "the deletion of an account gets %d, which no fault explains", status)
+		}
 		if status >= 500 && !noisy && t.outages.only(lowSpace, begun) {
 			t.violate("model/unavailable", deletedAccount, "the deletion of an account gets %d, although the disks are only short of space", status)
 		}
