@@ -14,11 +14,11 @@ import (
 	"syscall"
 	"time"
 
-	"apus/cmd/internal/apply"
 	"apus/impl/host"
 	"apus/impl/lib/caspaxos"
 	"apus/impl/storage/health"
 	"apus/impl/tools"
+	"apus/impl/tools/apply"
 	"apus/impl/tools/healthreport"
 )
 

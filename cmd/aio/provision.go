@@ -4,14 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 
-	"apus/cmd/internal/apply"
 	"apus/impl/client/iamclient"
 	"apus/impl/host/real"
 	"apus/impl/s3/iamapi"
+	"apus/impl/tools/apply"
 	"apus/impl/web"
 )
 
@@ -20,7 +21,8 @@ func (c *Config) loadFile() (*apply.File, error) {
 	if c.Apply == "" {
 		return nil, nil
 	}
-	file, err := apply.Load(c.Apply, os.Getenv)
+	open := func(name string) (io.ReadCloser, error) { return os.Open(name) }
+	file, err := apply.Load(c.Apply, apply.Environment{Getenv: os.Getenv, Open: open})
 	if err != nil {
 		return nil, &ConfigError{"Apply", err}
 	}

@@ -55,7 +55,8 @@ func (c *call) newKey() (k directory.AccessKey, err error) {
 	case !iamapi.ValidSecret.MatchString(k.Secret):
 		return k, iamapi.Errorf("ValidationError", "SecretAccessKey must be 8 to 128 printable ASCII characters without spaces.")
 	}
-	return k, nil
+	err = c.setStatus(&k.Disabled)
+	return k, err
 }
 
 func (c *call) createKey() (*result, error) {

@@ -4,18 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"apus/cmd/internal/apply"
 	"apus/impl/client/s3"
 	"apus/impl/host"
 	"apus/impl/s3/iamapi"
+	"apus/impl/tools/apply"
 )
 
 // applyOptions are the flags of "apus apply".
@@ -54,7 +56,8 @@ func (s *session) exportCommand() *cobra.Command {
 }
 
 func (s *session) plan(ctx context.Context, name string) (*apply.Plan, error) {
-	file, err := apply.Load(name, s.Getenv)
+	open := func(name string) (io.ReadCloser, error) { return os.Open(name) }
+	file, err := apply.Load(name, apply.Environment{Getenv: s.Getenv, Open: open})
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package apply_test
 
 import (
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -12,10 +13,10 @@ import (
 
 	"apus/cmd/aio"
 	"apus/cmd/aio/aiotest"
-	"apus/cmd/internal/apply"
 	"apus/impl/client/iamclient"
 	"apus/impl/host/real"
 	"apus/impl/s3/iamapi"
+	"apus/impl/tools/apply"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -63,8 +64,13 @@ func save(t *testing.T, text string) string {
 	return name
 }
 
+func loadFile(name string, getenv func(string) string) (*apply.File, error) {
+	open := func(name string) (io.ReadCloser, error) { return os.Open(name) }
+	return apply.Load(name, apply.Environment{Getenv: getenv, Open: open})
+}
+
 func (w world) planFile(name string, prune bool) (*apply.Plan, error) {
-	file, err := apply.Load(name, func(name string) string { return w.env[name] })
+	file, err := loadFile(name, func(name string) string { return w.env[name] })
 	if err != nil {
 		return nil, err
 	}

@@ -11,11 +11,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"apus/cmd/internal/apply"
+	"apus/impl/tools/apply"
 )
 
 func load(t *testing.T, text string) (*apply.File, error) {
-	return apply.Load(save(t, text), func(name string) string { return map[string]string{"SHORT": "secret", "SECRET": "long-secret"}[name] })
+	return loadFile(save(t, text), func(name string) string { return map[string]string{"SHORT": "secret", "SECRET": "long-secret"}[name] })
 }
 
 func TestFilesAsEditorsSaveThem(t *testing.T) {
@@ -163,7 +163,7 @@ func TestExampleOfTheManual(t *testing.T) {
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(page, -1)
 	require.NotEmpty(t, examples)
 	for _, m := range examples {
-		_, err := apply.Load(save(t, string(m[1])), func(string) string { return "long-secret" })
+		_, err := loadFile(save(t, string(m[1])), func(string) string { return "long-secret" })
 		assert.NoError(t, err)
 	}
 }
@@ -177,7 +177,7 @@ func FuzzLoad(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		if strings.Contains(text, "file") { // it would read others
 			return
-		} else if _, err := apply.Load(save(t, text), func(string) string { return "long-secret" }); err != nil {
+		} else if _, err := loadFile(save(t, text), func(string) string { return "long-secret" }); err != nil {
 			require.ErrorAs(t, err, new(*apply.FileError))
 		}
 	})

@@ -35,14 +35,14 @@ func (v *Value) decode(d *decoder, n *yaml.Node, what string) {
 	var err error
 	switch v.from {
 	case "env":
-		if v.text = strings.TrimSpace(d.getenv(v.name)); v.text == "" {
+		if v.text = strings.TrimSpace(d.env.Getenv(v.name)); v.text == "" {
 			d.add(n.Line, "%s: the variable %s is empty or not set; export it", what, v.name)
 		}
 	case "file":
 		if !filepath.IsAbs(v.name) {
 			v.name = filepath.Join(d.dir, v.name)
 		}
-		if v.text, err = readText(v.name); err != nil {
+		if v.text, err = d.readText(v.name); err != nil {
 			d.add(n.Line, "%s: %v", what, err)
 		} else if v.text = strings.TrimSpace(v.text); v.text == "" {
 			d.add(n.Line, "%s: the file %s is empty", what, v.name)

@@ -57,9 +57,11 @@ func (t *task) planKey(id string, want, have *Key) {
 	if !manages("disabled") {
 		disabled = have.Disabled
 	}
-	create := t.call("CreateAccessKey", "AccessKeyId", id, "SecretAccessKey", want.Secret.text, "Expiration", string(expires))
-	setStatus := t.call("UpdateAccessKey", "AccessKeyId", id, "Status", cmp.Or(when(disabled, iamapi.Inactive), iamapi.Active))
-	if disabled {
+	status := cmp.Or(when(disabled, iamapi.Inactive), iamapi.Active)
+	create := t.call("CreateAccessKey",
+		"AccessKeyId", id, "SecretAccessKey", want.Secret.text, "Expiration", string(expires), "Status", status)
+	setStatus := t.call("UpdateAccessKey", "AccessKeyId", id, "Status", status)
+	if disabled { // during a rolling upgrade, a proxy may ignore the status of a new key
 		create = sequence(create, setStatus)
 	}
 	switch holder := t.keyHolders[id]; {

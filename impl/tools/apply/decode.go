@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -87,11 +86,17 @@ func (s *source) at(setting string, item ...any) int {
 	return cmp.Or(s.lines[setting+"/"+fmt.Sprint(item...)], s.lines[setting], s.line)
 }
 
+// Environment has the variables and the files of the program that loads a file.
+type Environment struct {
+	Getenv func(name string) string
+	Open   func(name string) (io.ReadCloser, error)
+}
+
 // Load reads a file, with the variables and files that it names, and checks all that does not depend on the store.
-func Load(name string, getenv func(string) string) (*File, error) {
-	d := &decoder{name: name, getenv: getenv, dir: filepath.Dir(name), aliased: map[*yaml.Node]bool{}}
+func Load(name string, env Environment) (*File, error) {
+	d := &decoder{name: name, env: env, dir: filepath.Dir(name), aliased: map[*yaml.Node]bool{}}
 	f := &File{name: name}
-	if text, err := readText(name); err != nil {
+	if text, err := d.readText(name); err != nil {
 		d.add(0, "%v", err)
 	} else if root := d.parse(text); root != nil {
 		f.digest = sha256.Sum256([]byte(text))
@@ -103,8 +108,8 @@ func Load(name string, getenv func(string) string) (*File, error) {
 	return f, d.orNil()
 }
 
-func readText(name string) (string, error) {
-	f, err := os.Open(name)
+func (d *decoder) readText(name string) (string, error) {
+	f, err := d.env.Open(name)
 	if err != nil {
 		return "", err
 	}
@@ -125,7 +130,7 @@ func readText(name string) (string, error) {
 // decoder fills the types of a File from YAML. Unlike that of package yaml, it keeps lines, and its errors name no Go types.
 type decoder struct {
 	FileError
-	getenv        func(string) string
+	env           Environment
 	dir           string
 	values, depth int
 	// aliased holds the nodes for which an alias stands.

@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"apus/cmd/aio"
-	"apus/cmd/internal/apply"
 	"apus/impl/client/s3"
 	"apus/impl/host/real"
+	"apus/impl/tools/apply"
 )
 
 const example = "testdata/store.yaml"
