@@ -17,7 +17,9 @@
 //   - access/changed-later: A daemon changed something for which no expiry was scheduled.
 //   - access/administration: A request of the observer or of an administrator failed, which ends the case.
 //
-// There are no faults and no concurrent requests. Other accounts, Keystone, valid requests of container sync,
+// During a quarter of the requests, some reads of the proxy fail (faults.go). Only access/not-served excuses that.
+//
+// There are no concurrent requests. Other accounts, Keystone, valid requests of container sync,
 // lifecycle passes and the authorization of IAM's own actions are not checked.
 package access
 
@@ -52,6 +54,7 @@ type run struct {
 	clock      host.Clock
 	http       *http.Client
 	observer   *observer
+	faults     injector
 	report     *engine.Report
 	// configuredKeys has the present keys of tempauth's users.
 	configuredKeys map[string]string
@@ -69,10 +72,12 @@ func Run(ctx context.Context, w *engine.World) (*engine.Report, error) {
 		}
 		first, last = n, n
 	}
-	r := &run{world: w, deployment: drawDeployment(w), report: &engine.Report{}}
+	r := &run{world: w, deployment: drawDeployment(w), report: &engine.Report{Faults: map[string]int{}}}
 	r.observer, r.configuredKeys = &observer{run: r}, map[string]string{"tester": "testing", "tester3": "testing3"}
 	cfg := r.deployment.config()
-	cfg.Nets = func(_ string, n host.Net) host.Net { return harness.Tap(n, r.observer.noteBackendRequest) }
+	cfg.Nets = func(_ string, n host.Net) host.Net {
+		return harness.Tap(harness.Tap(n, r.observer.noteBackendRequest), r.faults.before)
+	}
 	return harness.RunCluster(ctx, w, cfg, r.report, func(c *cluster.Cluster) error {
 		r.connect(c)
 		defer r.http.CloseIdleConnections()

@@ -47,7 +47,7 @@ func (r *run) runCase(ctx context.Context, number int) {
 			c.setPolicy(ctx, c.user, c.drawPolicyWithout(pick(c.rng, q.needs...)))
 		}
 		c.distort(q)
-		c.try(ctx, q)
+		c.try(ctx, step, q)
 	}
 	if c.letTimePass(ctx); c.err != nil {
 		c.reportCase("administration", "", c.err.Error(), []string{fmt.Sprint("proxy: ", c.deployment)})
@@ -75,7 +75,7 @@ func (c *testCase) observe(ctx context.Context) {
 }
 
 // try sends a request and checks it.
-func (c *testCase) try(ctx context.Context, q *request) {
+func (c *testCase) try(ctx context.Context, step string, q *request) {
 	if q.query.Has("async") { // what earlier requests have left to the expirer is no effect of this one
 		c.runExpirer(ctx)
 		c.checkDaemons(ctx)
@@ -84,7 +84,9 @@ func (c *testCase) try(ctx context.Context, q *request) {
 		q.who.privateWrites = append(q.who.privateWrites, q.text())
 	}
 	e := evaluator{c.deployment, c.view, q}
+	endFault := c.beginFault(step)
 	resp := c.send(ctx, q)
+	resp.disturbed = endFault()
 	c.note("%v sends %v: %v", q.who, q, resp)
 	c.world.Trace("request", q.method, q.url(), resp.status)
 	c.report.Requests++

@@ -65,7 +65,7 @@ func (c *testCase) checkPlainRequest(e evaluator, resp response) {
 		c.reportRequest("not-refused", e, resp, "succeeds in a bucket that an import has closed", needs)
 	} else if closed {
 		c.world.Mark("access: a closed bucket refuses a write")
-	} else if lacks(certainly) < 0 && !resp.succeeded() {
+	} else if lacks(certainly) < 0 && !resp.succeeded() && !resp.disturbed {
 		c.reportRequest("not-served", e, resp, fmt.Sprint("fails although it has ", needs), needs)
 	}
 }

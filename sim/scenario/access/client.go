@@ -129,6 +129,8 @@ type response struct {
 	status int // 0 if there was none
 	header http.Header
 	body   string
+	// disturbed reports that a fault has hit the request.
+	disturbed bool
 }
 
 func (r response) String() string { return fmt.Sprintf("%d %.300q", r.status, r.body) }
@@ -192,7 +194,7 @@ func (r *run) roundTrip(ctx context.Context, method, path string, header http.He
 	}
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(resp.Body) // a large object ends early at a segment that the client may not read
-	return response{resp.StatusCode, resp.Header, string(text)}
+	return response{status: resp.StatusCode, header: resp.Header, body: string(text)}
 }
 
 func (r *run) inAnHour() string { return fmt.Sprint(r.clock.Now().Add(time.Hour).Unix()) }

@@ -91,6 +91,10 @@ func (d deployment) config() cluster.Config {
 			l.Keymaster = []string{"encryption_root_secret = " + secret}
 		}
 		l.Default = append(l.Default, "log_requests = false")
+		l.Proxy = append(l.Proxy, "error_suppression_limit = 1000000") // the only node must stay in use after faults
+		for _, option := range []string{"recheck_account_existence", "recheck_container_existence"} {
+			l.Proxy = append(l.Proxy, fmt.Sprint(option, " = ", revocationTime.Seconds()))
+		}
 		l.Container = append(l.Container, harness.SyncHostsOption)
 		pipeline := "pipeline = catch_errors gatekeeper cache listing_formats " + strings.Join(d.filters, " ") + " proxy-server"
 		files["proxy-server.conf"] = pipelineLine.ReplaceAllString(l.ProxyConf(l.Proxies[0]), pipeline)
