@@ -182,6 +182,9 @@ func (c *Cluster) CutPower(node int, mode disk.CutMode) {
 	m.commands.Range(func(_, cancel any) bool { cancel.(context.CancelFunc)(); return true })
 }
 
+// Renumber gives the i-th node, which must be off, another IP address.
+func (c *Cluster) Renumber(node int, ip string) { c.nodes[node].ip = ip }
+
 // Kill kills a unit of the i-th node until it is started again.
 func (c *Cluster) Kill(node int, s Unit) { c.nodes[node].find(string(s)).kill() }
 

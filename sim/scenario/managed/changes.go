@@ -23,6 +23,8 @@ type change struct {
 	shrinks          bool
 	// losesReplica reports that it includes the failure of a machine, and quick that it moves no data.
 	losesReplica, quick bool
+	// endsHTTP reports that the proxies speak only HTTPS afterwards. Such a change waits until the clients have finished.
+	endsHTTP bool
 }
 
 func allChanges() []*change {
@@ -45,6 +47,10 @@ func allChanges() []*change {
 		{name: "recover", begin: (*Operator).recoverQuorum, weight: 2, losesReplica: true},
 		{name: "restore", begin: (*Operator).restore, weight: 1, losesReplica: true, quick: true},
 		{name: "add-policy", begin: (*Operator).addPolicy, weight: 2, machines: 4, quick: true},
+		{name: "set-zone", begin: (*Operator).setZone, weight: 1, machines: 4},
+		{name: "set-address", begin: (*Operator).setAddress, weight: 2, losesReplica: true, quick: true},
+		{name: "set-certificate", begin: (*Operator).setCertificate, weight: 2, quick: true, endsHTTP: true},
+		{name: "release", begin: (*Operator).release, weight: 1, losesReplica: true, quick: true},
 		{name: "set", begin: func(o *Operator, ctx context.Context, rng *rand.Rand) { o.setOption(ctx, rng, o.anyMember(rng)) }, weight: 1, quick: true},
 	}
 }
@@ -96,6 +102,16 @@ func (o *Operator) addDisk(ctx context.Context, rng *rand.Rand) {
 
 func (o *Operator) setWeight(ctx context.Context, rng *rand.Rand) {
 	o.insist(ctx, rng, fmt.Sprint("set-weight ", pick(rng, o.active()...).name, " ", pick(rng, 0.03, 0.5)))
+}
+
+// setZone moves a machine to the zone of another, or to a new one.
+func (o *Operator) setZone(ctx context.Context, rng *rand.Rand) {
+	m, other := pick(rng, o.active()...), pick(rng, o.active()...)
+	zone := o.node(other).Zone
+	if zone == o.node(m).Zone {
+		zone += Machines
+	}
+	o.insist(ctx, rng, fmt.Sprint("set-zone ", m.name, " ", zone))
 }
 
 // usedDrives returns the drives of a machine that the newest document has.
@@ -239,10 +255,15 @@ func (o *Operator) adopt(ctx context.Context, rng *rand.Rand, survivors []*machi
 			return
 		}
 	}
+	o.awaitAdoption(first, survivors)
+}
+
+// awaitAdoption waits until the first agent of a new group runs, and then lets some machines join it.
+func (o *Operator) awaitAdoption(first *machine, others []*machine) {
 	if !o.await(rejoinBound, func() bool { return o.history.recoveries() == first.identity.recovery }) {
-		o.fail("convergence", "the agent of %s has not started after the recovery", first.name)
+		o.fail("convergence", "the agent of %s has not started a new group", first.name)
 	}
-	for _, m := range survivors {
+	for _, m := range others {
 		m.excluded = false
 	}
 }

@@ -30,7 +30,7 @@ const (
 // awaitHealth repairs what only an operator can, and waits for the rest. Afterwards every member serves.
 func (o *Operator) awaitHealth(ctx context.Context, rng *rand.Rand) {
 	if o.awaitConvergence(ctx, rng, func() bool { return o.repair(ctx, rng) }); !o.failed() {
-		o.resumeService()
+		o.resumeService(ctx)
 	}
 }
 
@@ -49,10 +49,11 @@ func (o *Operator) awaitConvergence(ctx context.Context, rng *rand.Rand, repair 
 	}
 }
 
-func (o *Operator) resumeService() {
+func (o *Operator) resumeService(ctx context.Context) {
 	o.note("the cluster is healthy")
 	o.checkWeights()
 	o.checkPower()
+	o.checkServedCertificates(ctx)
 	for _, end := range o.outages {
 		end()
 	}
@@ -111,6 +112,10 @@ func (o *Operator) checkWeights() {
 		for _, dev := range r.Devices() {
 			if weights[dev.IP+dev.Device] = dev.Weight; dev.Weight == 0 && len(r.PartitionsOf(dev)) > 0 {
 				o.fail("convergence", "%s:%s is drained, and has partitions of the %s ring", dev.IP, dev.Device, spec.Name)
+			}
+			if m := o.machineAt(dev.IP); o.node(m) != nil && (dev.IP != m.ip || dev.Zone != o.node(m).Zone) {
+				o.fail("convergence", "the %s ring has %s at %s in zone %d, instead of %s in zone %d",
+					spec.Name, m.name, dev.IP, dev.Zone, m.ip, o.node(m).Zone)
 			}
 		}
 		for _, m := range o.machines {

@@ -138,8 +138,9 @@ func (o *Operator) insistOn(ctx context.Context, rng *rand.Rand, what, line stri
 
 // makeSmallChanges is a second operator, who makes changes that move no data until done is set.
 func (o *Operator) makeSmallChanges(ctx context.Context, done *bool) {
-	for i := 1; !*done && !o.failed(); i++ {
-		part := fmt.Sprint("small change ", i)
+	for !*done && !o.failed() {
+		o.smallChanges++
+		part := fmt.Sprint("small change ", o.smallChanges)
 		rng := o.world.Stream(part)
 		if o.await(between(rng, time.Second, 30*time.Second), func() bool { return *done }) || !o.world.Part(part) {
 			continue
@@ -170,6 +171,9 @@ func (o *Operator) makeSmallChange(ctx context.Context, rng *rand.Rand, on *mach
 	switch rng.IntN(16) {
 	case 0:
 		o.setOption(ctx, rng, on)
+	case 3:
+		line := pick(rng, fmt.Sprint("prometheus --enable --port ", 9100+rng.IntN(2)), "prometheus --disable")
+		o.command(ctx, on, line, line)
 	case 1, 2:
 		o.command(ctx, on, "pause", "pause") // see repairs
 	default:

@@ -129,7 +129,9 @@ func (o *Operator) changeRings(doc *document) {
 	}
 }
 
-func sameDevice(a, b *ring.Device) bool { return a.IP == b.IP && a.Device == b.Device }
+func (o *Operator) sameDevice(a, b *ring.Device) bool {
+	return o.machineAt(a.IP) == o.machineAt(b.IP) && a.Device == b.Device
+}
 
 // checkStep checks the change of a ring that follows the newest document.
 func (o *Operator) checkStep(spec cluster.Ring, before, after *ring.Ring) {
@@ -146,7 +148,7 @@ func (o *Operator) checkStep(spec cluster.Ring, before, after *ring.Ring) {
 	for part := range uint32(before.Partitions()) {
 		moved := 0
 		for i := range before.Replicas() {
-			if from := before.Assigned(i, part); sameDevice(from, after.Assigned(i, part)) {
+			if from := before.Assigned(i, part); o.sameDevice(from, after.Assigned(i, part)) {
 				continue
 			} else if moved++; moved > 1 {
 				o.fail("two replicas", "%s moves two replicas of partition %d", step, part)

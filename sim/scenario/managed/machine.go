@@ -24,9 +24,10 @@ const (
 
 // machine is what the operator knows of a computer.
 type machine struct {
-	index    int
-	name, ip string
-	drives   []*drive
+	index     int
+	name, ip  string
+	formerIPs []string // the rings and the documents may still have them
+	drives    []*drive
 	// down means that it has no power, hangs or runs no services, and dead that the operator has given it up.
 	down, dead bool
 	// mendedAt is when it last got power, or a disk.
@@ -110,9 +111,15 @@ func (o *Operator) hasRing(m *machine, name string, want *ring.Ring) bool {
 
 // node returns the entry of a machine in the newest document, or nil.
 func (o *Operator) node(m *machine) *cluster.Node {
-	n, _, _ := o.history.latest().Split(m.ip)
-	return n
+	for _, ip := range m.ips() {
+		if n, _, _ := o.history.latest().Split(ip); n != nil {
+			return n
+		}
+	}
+	return nil
 }
+
+func (m *machine) ips() []string { return append([]string{m.ip}, m.formerIPs...) }
 
 // specOf returns the entry of a drive in the newest document, or nil.
 func (o *Operator) specOf(m *machine, d *drive) *cluster.Disk {
@@ -123,7 +130,7 @@ func (o *Operator) specOf(m *machine, d *drive) *cluster.Disk {
 }
 
 func (o *Operator) machineAt(ip string) *machine {
-	return o.machines[slices.IndexFunc(o.machines, func(m *machine) bool { return m.ip == ip })]
+	return o.machines[slices.IndexFunc(o.machines, func(m *machine) bool { return slices.Contains(m.ips(), ip) })]
 }
 
 func (o *Operator) selected(keep func(*machine) bool) []*machine {

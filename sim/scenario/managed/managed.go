@@ -19,6 +19,7 @@
 //   - managed/remedy: The status advises a command that the cluster refuses.
 //   - managed/power: A partition power increase has moved a partition, has come before a device had relinked, or has left an object
 //     in the wrong partition.
+//   - managed/certificate: A proxy does not serve HTTPS with the newest certificate in time, or refuses a client during a renewal.
 //   - managed/locked out: An agent responds to a machine that has been removed.
 //   - managed/usage, managed/init: A command line is invalid, or the cluster cannot be created.
 package managed
@@ -81,6 +82,9 @@ type Operator struct {
 	// tasks counts the tasks of the present change.
 	tasks            sync.WaitGroup
 	commands, checks int64
+	smallChanges     int
+	// certificates is nil until the operator has set one.
+	certificates *certificates
 }
 
 // New returns an operator who has drawn the changes of a run. If only is not empty, it names the first of them.
@@ -130,11 +134,16 @@ func (o *Operator) Found(ctx context.Context, c *cluster.Cluster, settings [][]s
 func (o *Operator) Run(ctx context.Context) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.playAll(ctx, func(c *change) bool { return !c.endsHTTP })
+}
+
+// playAll makes some of the changes, beside the small ones of a second operator.
+func (o *Operator) playAll(ctx context.Context, selects func(*change) bool) {
 	var talk sync.WaitGroup
 	done := false
 	o.spawn(&talk, func() { o.makeSmallChanges(ctx, &done) })
 	for i, c := range o.changes {
-		if name := fmt.Sprintf("change %d (%s)", i+1, c.name); !o.failed() && o.world.Part(name) {
+		if name := fmt.Sprintf("change %d (%s)", i+1, c.name); selects(c) && !o.failed() && o.world.Part(name) {
 			o.play(ctx, name, c)
 		}
 	}
@@ -142,10 +151,11 @@ func (o *Operator) Run(ctx context.Context) {
 	o.unlocked(talk.Wait)
 }
 
-// Finish runs the checks that disturb clients, and adds the operator's work to a report.
+// Finish makes the changes and runs the checks that disturb clients, and adds the operator's work to a report.
 func (o *Operator) Finish(ctx context.Context, report *engine.Report) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.playAll(ctx, func(c *change) bool { return c.endsHTTP })
 	if !o.failed() {
 		o.disturbClocks(ctx, o.world.Stream("clocks"))
 		o.checkHistory()

@@ -74,7 +74,7 @@ func (o *Operator) checkPowerStep(spec cluster.Ring, before, after *ring.Ring) {
 	o.checkTiming(step, spec, before)
 	shift := after.PartPower() - before.PartPower()
 	for part := range uint32(after.Partitions()) {
-		if !slices.EqualFunc(before.Primaries(part>>shift), after.Primaries(part), sameDevice) {
+		if !slices.EqualFunc(before.Primaries(part>>shift), after.Primaries(part), o.sameDevice) {
 			o.fail("power", "%s moves partition %d", step, part)
 		}
 	}
