@@ -391,8 +391,8 @@ func (c *Checker) enablesDuringWrites(round []*Record) bool {
 		slices.ContainsFunc(round, func(r *Record) bool { return writers[r.Key] > 1 })
 }
 
-// UndoneUpload is the error for a round that has seen an upload which the deletion of its bucket has then undone.
-const UndoneUpload = Undefined("an upload is read before the deletion of its bucket undoes it")
+// undoneUpload is the error for a round that has seen an upload which the deletion of its bucket has then undone.
+const undoneUpload = Undefined("an upload is read before the deletion of its bucket undoes it")
 
 // dirtyRead returns how the requests of a round can have seen a write that is then refused, or "". See docs/known-issues.md.
 func (c *Checker) dirtyRead(round []*Record) Undefined {
@@ -408,7 +408,7 @@ func (c *Checker) dirtyRead(round []*Record) Undefined {
 		switch {
 		case r.Kind.Reads() || r.Result.OK():
 		case stores && r.Result.Status == http.StatusNotFound && deletesBucket && has(reads):
-			return UndoneUpload
+			return undoneUpload
 		case r.conditional() && r.Delayed && !c.Strong && has(deletesVersion): // it has waited in vain for the condition
 			return "the deletion of a version makes that of a slow conditional write current until it is refused"
 		}

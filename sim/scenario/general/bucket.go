@@ -21,14 +21,13 @@ type bucket struct {
 	run          *run
 	generator    *generator
 	checker      *reference.Checker
-	registers    *reference.Registers // may be nil
-	subscription *subscription        // nil unless it gets rules for event notifications
-	replicated   *replicated          // nil unless it gets a replication rule
-	created      bool                 // a request to create it has succeeded
-	unchecked    bool                 // the model can say no more, but the requests go on
-	disturbed    bool                 // the replicas may differ, and the checker does not know yet
-	deleted      time.Time            // the end of the last DeleteBucket that may have succeeded
-	excused      bool                 // an object may lack its row
+	subscription *subscription // nil unless it gets rules for event notifications
+	replicated   *replicated   // nil unless it gets a replication rule
+	created      bool          // a request to create it has succeeded
+	unchecked    bool          // the model can say no more, but the requests go on
+	disturbed    bool          // the replicas may differ, and the checker does not know yet
+	deleted      time.Time     // the end of the last DeleteBucket that may have succeeded
+	excused      bool          // an object may lack its row
 	// sharesParts reports that a manifest has been copied. The collector then keeps all parts of its upload.
 	sharesParts bool
 	// staleListing reports that the last lifecycle pass may have met an outdated row.
@@ -93,10 +92,9 @@ func (r *run) addNamedBucket(name, stream string, features []*feature) *bucket {
 	r.task.adapt(g)
 	b := &bucket{
 		Bucket: r.endpoint.Bucket(name, policy.Name), run: r, generator: g,
-		checker: reference.NewChecker(cfg), registers: newRegisters(g), numbers: map[*reference.Record]int{}, repeatsWrites: r.operator != nil,
+		checker: reference.NewChecker(cfg), numbers: map[*reference.Record]int{}, repeatsWrites: r.operator != nil,
 	}
 	if b.unchecked = r.clocksTooWrong; b.unchecked {
-		b.registers = nil
 		r.world.Mark("not checked: the clock of a proxy is too wrong")
 	}
 	b.note("storage policy %s, strong consistency = %t, immutable_parts = %t, s3_acl = %t, features %s", policy.Name, cfg.Strong, cfg.ImmutableParts, cfg.S3ACL, featureNames(features))
@@ -129,11 +127,6 @@ func (b *bucket) note(format string, args ...any) {
 
 // check passes a round to the checker, and reports its verdict.
 func (b *bucket) check(records ...*reference.Record) {
-	if b.registers != nil {
-		for _, rec := range records {
-			b.registers.Add(rec)
-		}
-	}
 	n := int64(len(records))
 	if b.run.count(engine.Workload{Responses: n}); b.unchecked {
 		b.run.count(engine.Workload{Unchecked: n})
@@ -157,9 +150,6 @@ func (b *bucket) check(records ...*reference.Record) {
 		b.run.count(engine.Workload{Unchecked: n})
 		return
 	case errors.As(err, &undefined):
-		if undefined == reference.UndoneUpload { // Porcupine would report the same read
-			b.registers = nil
-		}
 		b.run.world.Mark("not checked further: " + err.Error())
 		b.run.count(engine.Workload{Unchecked: n})
 	case errors.As(err, &v):

@@ -25,6 +25,7 @@ const (
 	operatorCases   = "operator"   // the operator changes rings or disks too quickly
 	toolCases       = "tools"      // clients act on what they read, while all machines crash or all disks fill up; see tool_cases.go
 	continuousCases = "continuous" // faults never pause, and package spec checks a strong policy; see continuous.go
+	applyCases      = "apply"      // continuous cases, each with the administrator of apply.go
 	iamCases        = "iam"        // a managed cluster runs only the workload of package iam
 )
 
@@ -42,6 +43,7 @@ type caseSet struct {
 	only       int // the number of the only case to run, or 0
 	operator   bool
 	continuous bool
+	applies    bool   // the administrator of apply.go works beside continuous cases
 	mode       string // empty if each case draws its own
 }
 
@@ -67,19 +69,23 @@ func (r *run) readCaseOptions() (err error) {
 	}
 	s.mode, r.task = w.Options[ModeOption], idle{r}
 	kind := map[string]string{calm: raceCases, exhaustive: requestCases}[s.mode]
+	continuous := r.drawsContinuous()
 	r.consistency = stratified(w, "consistency", strong, strong, strong, skewed, mixed, eventual, eventual, eventual, eventual, eventual)
 	if err := r.readDeployment(); err != nil {
 		return err
 	}
-	if r.deployment != manual {
+	if continuous {
+		r.deployment, kind = manual, continuousCases
+	} else if r.deployment != manual {
 		kind, r.consistency = toolCases, strong
 	} else if len(w.Options[ModeOption]+w.Options[ConsistencyOption]) == 0 && w.Stratified("operator's cases", 10) == 0 {
 		kind = operatorCases
-	} else if r.mayDrawContinuous() && w.Stratified("continuous cases", 3) == 0 {
-		kind = continuousCases
 	}
 	err = r.choice(CasesOption, &kind,
-		raceCases, pairwiseCases, requestCases, nodeCases, diskCases, operatorCases, toolCases, continuousCases, iamCases)
+		raceCases, pairwiseCases, requestCases, nodeCases, diskCases, operatorCases, toolCases, continuousCases, applyCases, iamCases)
+	if s.applies = kind == applyCases; s.applies {
+		kind = continuousCases
+	}
 	s.operator, s.continuous = kind == operatorCases, kind == continuousCases
 	if s.operator || s.continuous && !r.onlyStrong() {
 		r.consistency = strong
@@ -98,6 +104,7 @@ func (r *run) readCaseOptions() (err error) {
 		if err := r.checkContinuousOptions(); err != nil {
 			return err
 		}
+		s.applies = s.applies || w.Stratified("apply", 3) == 0
 	}
 	s.batches, r.mode = batches(w, kind, s.mode), budget
 	r.watchesHealth, r.fuzzes = w.Options[HealthOption] == "on", w.Options[FuzzOption] == "on"
@@ -214,6 +221,11 @@ func (r *run) runCase(ctx context.Context, n int, kind string) error {
 	}
 	c := r.drawCase(ctx, n, name, kind)
 	r.count(engine.Workload{Cases: 1})
+	if kind == operatorCases {
+		if err := r.addContract(ctx, name); err != nil {
+			return err
+		}
+	}
 	faults := r.faultsSoFar()
 	for i := 0; i <= len(c.rounds) && !r.failed(); i++ {
 		if err := c.playRound(ctx, i); err != nil {
@@ -417,6 +429,9 @@ func (c *smallCase) playRound(ctx context.Context, i int) error {
 			apply()
 		}
 	}
+	if c.run.cases.operator {
+		beside.Go(func() { c.run.sendBurst(ctx) })
+	}
 	if i < len(c.rounds) && pass != nil {
 		c.playBeside(ctx, c.enabled(c.rounds[i]), pass)
 	} else if i < len(c.rounds) {
@@ -453,6 +468,7 @@ func (r *run) endBatch(ctx context.Context, n int, kind string) error {
 	if r.uses(mirror) {
 		r.syncMirrors(ctx)
 	}
+	r.finishContract(ctx)
 	for _, b := range r.buckets {
 		if b.generator.exact || oneIn(8, b.Name) {
 			b.readBack(ctx)
@@ -460,7 +476,6 @@ func (r *run) endBatch(ctx context.Context, n int, kind string) error {
 		} else {
 			b.readObjects(ctx)
 		}
-		b.checkRegisters()
 		b.subscription.checkEvents(ctx)
 		b.replicated.checkCopies(ctx)
 	}

@@ -175,12 +175,15 @@ func (r *run) tune(l *layout.Cluster) {
 	l.Proxy = append(l.Proxy, "allow_account_management = true")
 	l.Container = append(l.Container, harness.SyncHostsOption)
 	l.Policies = r.policies
-	if r.targets != nil {
+	if r.hasIAM() {
 		l.IAMSecret = base64.StdEncoding.EncodeToString([]byte("the filter's secret has 32 bytes"))
 	}
 	l.Filters = map[string][]string{"s3api": append(clientOptions(),
 		fmt.Sprint("immutable_parts = ", r.model.ImmutableParts), fmt.Sprint("s3_acl = ", r.s3ACL), fmt.Sprint("default_checksum = ", r.model.DefaultChecksum != ""),
 	)}
+	if r.cases.applies { // a public bucket is otherwise public only in the account of anonymous_account
+		l.Filters["s3api"] = append(l.Filters["s3api"], "policies_in_swift_api = true")
+	}
 	addUsers(l)
 }
 

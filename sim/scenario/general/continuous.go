@@ -16,22 +16,29 @@ import (
 	"apus/sim/engine"
 	"apus/sim/message"
 	"apus/sim/reference"
+	"apus/sim/scenario/apply"
 )
 
-// This file has the cases in which faults never pause. Their clients are those of contract.go.
+// This file has the cases in which faults never pause. Their clients are those of contract.go, and in a third of the runs
+// the administrator of apply.go.
 
 // continuousRequests is the number of requests in one case.
-const continuousRequests = 300
+const continuousRequests = 700
 
 // optionsOfOtherCases returns the options that concern only the buckets of the reference model.
 func optionsOfOtherCases() []string {
 	return []string{ModeOption, FeaturesOption, EventsOption, ReplicationOption, HealthOption, FuzzOption}
 }
 
-// mayDrawContinuous reports whether the options leave room for continuous cases.
-func (r *run) mayDrawContinuous() bool {
-	isGiven := func(name string) bool { return r.world.Options[name] != "" }
-	return !isGiven(ConsistencyOption) && !slices.ContainsFunc(optionsOfOtherCases(), isGiven)
+// drawsContinuous chooses continuous cases for one in six of the seeds whose options leave room for them.
+func (r *run) drawsContinuous() bool {
+	options := r.world.Options
+	isGiven := func(name string) bool { return options[name] != "" }
+	others := append(optionsOfOtherCases(), ConsistencyOption, CasesOption, CaseOption, ChangeOption)
+	if slices.ContainsFunc(others, isGiven) || isGiven(DeploymentOption) && options[DeploymentOption] != manual {
+		return false
+	}
+	return r.world.Split("continuous cases", 6)
 }
 
 func (r *run) checkContinuousOptions() error {
@@ -58,9 +65,12 @@ type continuousCase struct {
 type faultStream func(rng *rand.Rand) (description string, inject func() error)
 
 func (r *run) runContinuousCase(ctx context.Context, name string) error {
-	clients, err := r.startContractClients(ctx, r.world.Stream(name))
+	clients, err := r.startContractClients(ctx, r.world.Stream(name), impatient)
 	if err != nil {
 		return err
+	}
+	if r.apply == nil && r.cases.applies {
+		r.startApply(ctx)
 	}
 	r.mode, r.disksMayFail = beyond, true
 	r.count(engine.Workload{Cases: 1, FaultCases: 1})
@@ -75,6 +85,7 @@ func (r *run) runContinuousCase(ctx context.Context, name string) error {
 	faults.Go(func() { errs[1] = c.repeat(working, "requests", noisePause, c.requestFault) })
 	faults.Go(func() { errs[2] = c.repeat(working, "proxies", 8*time.Second, c.proxyFault) })
 	faults.Go(func() { errs[3] = c.repeat(working, "daemons", 6*time.Second, c.daemonPass) })
+	faults.Go(func() { r.attemptApply(ctx, working, time.Second) })
 	clients.send(ctx, continuousRequests)
 	stop()
 	faults.Wait()
@@ -90,6 +101,9 @@ func (r *run) runContinuousCase(ctx context.Context, name string) error {
 	}
 	time.Sleep(cacheTime)
 	clients.finish(ctx)
+	if r.settleApply(ctx, 0); r.apply != nil {
+		time.Sleep(apply.OutageGrace)
+	}
 	r.checkIdleConnections()
 	return nil
 }

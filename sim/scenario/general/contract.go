@@ -14,6 +14,7 @@ import (
 	"apus/conformance/target"
 	"apus/sim/cluster"
 	"apus/sim/engine"
+	"apus/sim/reference"
 	"apus/sim/trace"
 )
 
@@ -22,6 +23,7 @@ import (
 type contractClients struct {
 	*consistency.Session
 	run         *run
+	bucket      *bucket // tells the checks of the disks which rows may be missing
 	describe    string
 	zero        time.Duration       // of the history, on the simulator's clock
 	numbers     map[contractKey]int // of the requests in the timeline
@@ -35,28 +37,65 @@ type contractKey struct {
 	call   time.Duration
 }
 
-// contractTimeout is how long a client waits. It is short, so that requests go on at the servers after their clients have left.
-const contractTimeout = 5 * time.Second
+// impatient is a timeout after which requests go on at the servers, although their clients have left.
+const impatient = 5 * time.Second
+
+// contractBurst is the number of requests that the clients send beside a turn or a round of other buckets.
+const contractBurst = 25
+
+// addContract adds the clients to a phase or a case, if the run promises them the contract. The cluster must be healthy.
+func (r *run) addContract(ctx context.Context, name string) (err error) {
+	switch r.task.(type) {
+	case *sharding, *accountDeletion, *policyConflict, revocation: // their checks must know all buckets and clients
+		return nil
+	}
+	readsOnePage := r.listingLimit == 0
+	if r.onlyStrong() && !r.clocksTooWrong && readsOnePage && r.world.Part(name+", the clients of the consistency checker") {
+		r.contract, err = r.startContractClients(ctx, r.world.Stream("contract of "+name), requestTimeout)
+	}
+	return err
+}
+
+// sendBurst lets the clients of addContract work, if there are any.
+func (r *run) sendBurst(ctx context.Context) {
+	if r.contract != nil && !r.failed() {
+		r.contract.send(ctx, contractBurst)
+	}
+}
+
+// finishContract checks and removes the run's clients, if there are any.
+func (r *run) finishContract(ctx context.Context) {
+	if r.contract != nil && r.contract.sent > 0 {
+		r.contract.finish(ctx)
+	}
+	r.contract = nil
+}
 
 // startContractClients creates a bucket, and draws what the clients do with it.
-func (r *run) startContractClients(ctx context.Context, rng *rand.Rand) (_ *contractClients, err error) {
+func (r *run) startContractClients(ctx context.Context, rng *rand.Rand, timeout time.Duration) (_ *contractClients, err error) {
 	c := &contractClients{run: r, zero: r.world.Now(), numbers: map[contractKey]int{}}
 	o := consistency.Defaults()
 	o.API, o.Owner, o.Policy = "s3", target.User{Name: cluster.AuthUser, Key: cluster.AuthKey}, pick(rng, r.policies...).Name
 	o.Clients, o.Keys, o.Seed = pick(rng, 2, 3, 5), pick(rng, 1, 2, 2), rng.Uint64()
-	o.Pause, o.Timeout = pick[time.Duration](rng, 5, 20, 100)*time.Millisecond, contractTimeout
+	o.Pause, o.Timeout = pick[time.Duration](rng, 5, 20, 100)*time.Millisecond, timeout
 	o.Duration = 365 * day // send ends the work, but no retention period ends before this
 	o.Transport, o.Now = r.endpoint.Client.Transport.(*http.Transport), r.endpoint.Now
 	o.LargeSize, o.Completed = 3*ecSegmentSize, c.completed
 	for _, addr := range r.endpoint.Proxies {
 		o.Endpoints = append(o.Endpoints, "http://"+addr)
 	}
-	if o.Features = drawContractFeatures(rng); o.Features == nil {
+	if o.Features = drawContractFeatures(rng); o.Features == nil && r.small { // in a long run, a Swift token would expire
 		o.API = pick(rng, "s3", "swift")
 	}
 	c.describe = fmt.Sprintf("%d clients of the %s API, storage policy %s, features %v", o.Clients, o.API, o.Policy, o.Features)
-	c.Session, err = consistency.Start(ctx, o)
-	return c, err
+	if c.Session, err = consistency.Start(ctx, o); err != nil {
+		return nil, err
+	}
+	c.bucket = &bucket{Bucket: r.endpoint.Bucket(c.Container(), o.Policy), run: r, created: true}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.finished = append(r.finished, c.bucket)
+	return c, nil
 }
 
 func drawContractFeatures(rng *rand.Rand) (features []consistency.Feature) {
@@ -86,8 +125,12 @@ func (c *contractClients) completed(op consistency.Op) {
 	r := c.run
 	failed := r.failed()
 	c.record(op)
+	mayLoseRow := r.outages.health(c.zero+op.Call) == reference.Degraded || r.losesUnlisted()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if op.Response.Outcome == spec.Indefinite && !op.Request.Kind.Reads() && mayLoseRow {
+		c.bucket.failedOnMajority, r.excused = append(c.bucket.failedOnMajority, op.Request.Key), true
+	}
 	if c.sent++; c.sent >= c.limit || failed {
 		c.stop()
 	}

@@ -219,9 +219,9 @@ func (r *run) readBack(ctx context.Context) {
 	for _, b := range r.buckets {
 		if !r.failed() {
 			b.readBack(ctx)
-			b.checkRegisters()
 		}
 	}
+	r.finishContract(ctx)
 }
 
 // checkHashes compares some suffix hashes with the disks. If all writes are older than

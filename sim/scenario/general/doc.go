@@ -9,6 +9,7 @@
 //     In the cases of tools (tool_cases.go), clients act on what they read while all machines crash or all disks fill up.
 //     Invariants check those, in place of the model. They also run on the container image's single node (deployment.go).
 //     In continuous cases (continuous.go), faults never pause, and package spec checks the clients of contract.go.
+//     Those clients also work beside other kinds of run with strong policies, and so may the administrator of apply.go.
 //     On a managed cluster (managed.go), cases follow each other for as long as the operator of package managed changes it.
 //   - Long runs (phase.go). A few buckets meet faults for days, while daemons make passes and the operator has a task such
 //     as sharding. After each phase the faults end, the cluster must converge, and clients read everything back.
@@ -27,11 +28,12 @@
 //   - policy, code: policy=coded erasure-codes every bucket, with the code 2+2, 3+2, 2+4 or 2x2+2.
 //   - length: small (cases), full (a long run), or short (its last phase, with one bucket unless it has a fault plan).
 //   - cases, in small cases: races, pairwise, requests, nodes, disks, operator, tools, continuous,
-//     or iam (only that workload, on a managed cluster).
+//     apply (continuous, with "apus apply"), or iam (only that workload, on a managed cluster).
 //   - deployment, in small cases: manual (a cluster with drawn options), single-node or managed.
 //   - change, in a managed cluster: the operator's first, which is join, add-disk, set-weight, drain, remove,
 //     replace, lock-out, neglect and broken-disk (left to self-repair), maintenance, grow (from one disk),
-//     power, power-neglect (both at once), recover, restore, add-policy or set.
+//     power, power-neglect (both at once), recover, restore, add-policy, set, set-zone, set-address,
+//     set-certificate (after the clients have finished), or release (and adopt again).
 //   - operator, in long runs: none, disk, ring, sharding, rotation, relink, policy, account,
 //     keystone, or voters. From several tasks, separated by commas, the seed draws one.
 //   - sharding, in long runs: on makes sharding the task, and off rules it out.
@@ -126,11 +128,7 @@
 //   - import/refused: An import of a bucket at rest cannot finish, or its bucket then takes no write.
 //   - space/unavailable, space/status: With full disks, a read or a deletion got 5xx, or a write another 5xx than 507.
 //   - space/kept: A full single node still has files of a bucket's objects a minute after their deletion.
-//   - strong/linearizable: In a strong policy, Porcupine finds no order for the requests of a key
-//     and their conditions, for its entries in listings, for its metadata, or for its versions,
-//     including the null version and each version's metadata and tags. Buckets with symlinks, large
-//     objects, expiry, lifecycle rules or legacy versioning have only the model's checks, which
-//     permit no stale read there. For the clients of contract.go, no order of the requests satisfies package spec.
+//   - strong/linearizable: No order of the requests of the clients of contract.go satisfies package spec.
 //   - strong/voters: After the repair, a primary of a strong policy or of the container ring does
 //     not vote with the others.
 //   - copies/few: A write succeeded although fewer than a quorum of nodes have stored it, or an
@@ -176,7 +174,7 @@
 //     order unless the key's timestamp has changed between them.
 //   - events/delayed: A working target waits more than a minute in a healthy cluster, also if one proxy cannot reach it. Or it
 //     waits more than 15 seconds although only its response to another event is missing, or a queue is not empty in the end.
-//   - managed/…, iam/…, replication/…, access/…: See the packages managed, iam, replication and credentials.
+//   - managed/…, iam/…, apply/…, replication/…, access/…: See the packages managed, iam, apply, replication and credentials.
 //   - healed …, shards/…, suffix hashes/… and other checks of the disks: See package check.
 //   - no leak/unread: A pooled connection has an unread response.
 //
@@ -190,6 +188,8 @@
 //     writes at all. That concerns few writes of small cases, and some more of long runs.
 //   - In eventually consistent policies, some races between the versions of a key lose writes; see
 //     docs/known-issues.md. In strong policies the model permits none of them.
+//   - Package spec has no copies, no POST and no restore of the Swift API. Only the model checks those. It permits no stale read
+//     in a strong policy, but reads may show a failed write and then its absence until the replicas agree.
 //   - In an eventually consistent policy, a listing tolerates the loss of a retired shard, and can
 //     then lack its newest rows. Reads with an unavailable shard are therefore checked exactly only
 //     before the first write after a repair.

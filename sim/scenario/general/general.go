@@ -17,6 +17,7 @@ import (
 	"apus/sim/engine"
 	"apus/sim/message"
 	"apus/sim/reference"
+	"apus/sim/scenario/apply"
 	"apus/sim/scenario/backend"
 	"apus/sim/scenario/harness"
 	"apus/sim/scenario/iam"
@@ -94,10 +95,12 @@ type run struct {
 
 	operator  *managed.Operator // nil unless the deployment is managed
 	iam       *iam.Workload     // nil unless it runs on that cluster
-	contract  *contractClients  // likewise
 	turn      chan struct{}     // is full while the clients of a managed cluster use their buckets
 	forgotten atomic.Bool       // the operator has given up data
 	nextCase  time.Duration
+
+	contract *contractClients // nil unless they work beside the buckets
+	apply    *apply.Workload  // nil unless an administrator applies files
 
 	targets *targets    // nil unless buckets may have event notifications or replication
 	site    *secondSite // nil unless buckets may be replicated
@@ -204,6 +207,7 @@ func (r *run) stop(ctx context.Context) {
 	if r.iam != nil {
 		r.finishIAM()
 	}
+	r.reportApply()
 }
 
 // runFull runs all phases, and then the checks that need a repaired cluster.

@@ -65,9 +65,12 @@ func (r *run) checkLeaks() {
 	}
 }
 
+// hasIAM reports whether the proxies have the iam filter.
+func (r *run) hasIAM() bool { return r.deployment != manual || r.targets != nil || r.cases.applies }
+
 // findLeaks returns what the cluster has not released. Proxies with the iam filter poll the targets and their queues.
 func (r *run) findLeaks(baseline harness.GoroutineSnapshot) []engine.Violation {
-	if r.deployment == manual && r.targets == nil {
+	if !r.hasIAM() {
 		return harness.FindLeaks(r.cluster, r.bodies, baseline)
 	}
 	return harness.FindLeaksBesidePolls(r.cluster, r.bodies, baseline, []swift.Path{

@@ -96,9 +96,13 @@ func (r *run) runManaged(ctx context.Context) error {
 	if err := r.startManagedContract(ctx); err != nil {
 		return err
 	}
+	if !r.onlyIAM() && r.world.Stream("apply").IntN(3) == 0 {
+		r.startApply(ctx)
+	}
 	var operator sync.WaitGroup
 	working, done := context.WithCancel(ctx)
 	operator.Go(func() { r.operator.Run(ctx); done() })
+	operator.Go(func() { r.attemptApply(ctx, working, time.Minute) })
 	rng, n := r.world.Stream("clients"), 0
 	for working.Err() == nil && err == nil && !r.failed() && !r.onlyIAM() {
 		r.turn <- struct{}{}
@@ -121,6 +125,7 @@ func (r *run) runManaged(ctx context.Context) error {
 		return err
 	}
 	r.readBackManaged(ctx)
+	r.settleApply(ctx, replicationTime)
 	if r.policies = r.operator.Policies(); !r.failed() && rng.IntN(3) == 0 {
 		err = r.runManagedCase(ctx, n+1, toolCases)
 	}
@@ -132,7 +137,7 @@ func (r *run) runManaged(ctx context.Context) error {
 }
 
 // The clients of contract.go send managedBurst requests at a time while a machine has failed, and managedRequests in all.
-const managedBurst, managedRequests = 15, 300
+const managedBurst, managedRequests = 30, 600
 
 // startManagedContract adds those clients to half of the runs.
 func (r *run) startManagedContract(ctx context.Context) (err error) {
@@ -141,7 +146,7 @@ func (r *run) startManagedContract(ctx context.Context) (err error) {
 		return nil
 	}
 	r.policies = r.operator.Policies()
-	r.contract, err = r.startContractClients(ctx, rng)
+	r.contract, err = r.startContractClients(ctx, rng, impatient)
 	return err
 }
 
@@ -233,14 +238,11 @@ func (r *run) readBackManaged(ctx context.Context) {
 		time.Sleep(b.convergesAt() - r.world.Now())
 	}
 	r.mode = budget
-	if r.contract != nil && r.contract.sent > 0 {
-		r.contract.finish(ctx)
-	}
+	r.finishContract(ctx)
 	for _, b := range r.buckets {
 		b.readObjects(ctx)
 		b.compareConsole(ctx)
 		b.replicated.checkCopies(ctx)
-		b.checkRegisters()
 	}
 	r.retire()
 }
@@ -314,9 +316,6 @@ func (o observer) ForgetData() {
 	if o.contract != nil {
 		o.contract.check()
 		o.contract = nil
-	}
-	for _, b := range o.buckets {
-		b.checkRegisters()
 	}
 	o.retire()
 }

@@ -209,6 +209,9 @@ func (r *run) runPhase(ctx context.Context, p *phase) error {
 			return err
 		}
 	}
+	if err := r.addContract(ctx, fmt.Sprint("phase ", p.number)); err != nil {
+		return err
+	}
 	for n := 0; n < turnsPerPhase && !r.failed(); n++ {
 		if p.number == phases && n == r.taskTurn() {
 			if err := r.task.begin(ctx, p); err != nil {
@@ -300,6 +303,7 @@ func (r *run) runTurn(ctx context.Context, p *phase, n int) error {
 // play sends the clients' requests of one turn.
 func (r *run) play(ctx context.Context, p *phase, turn int) {
 	var running sync.WaitGroup
+	running.Go(func() { r.sendBurst(ctx) })
 	for _, b := range r.buckets {
 		if script := p.scripts[b]; turn < len(script) {
 			running.Go(func() {

@@ -186,6 +186,9 @@ func (r *run) runPlannedPhase(ctx context.Context, number int) error {
 		kind := pick(rng, append(r.daemons(), daemon.ObjectAuditor)...)
 		sweeps = append(sweeps, sweep{turn: turn, kind: kind, first: rng.IntN(len(r.cluster.Nodes())), atOnce: rng.IntN(2) == 0})
 	}
+	if err := r.addContract(ctx, fmt.Sprint("phase ", number)); err != nil {
+		return err
+	}
 	if number == phases {
 		if err := r.task.begin(ctx, p); err != nil {
 			return err
@@ -213,6 +216,12 @@ func (r *run) runPlannedPhase(ctx context.Context, number int) error {
 		for turn := 0; turn < turnsPerPhase && number == phases && !r.failed(); turn++ {
 			time.Sleep(time.Until(start.Add(r.plan.length / turnsPerPhase * time.Duration(turn))))
 			r.task.overlap(ctx, p, turn)
+		}
+	})
+	running.Go(func() {
+		for at := time.Duration(0); at < min(r.plan.length, planLength); at += episodeInterval {
+			time.Sleep(time.Until(start.Add(at)))
+			r.sendBurst(ctx)
 		}
 	})
 	faults := &planDriver{run: r}

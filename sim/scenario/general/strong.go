@@ -1,12 +1,6 @@
 package general
 
-import (
-	"errors"
-	"slices"
-	"time"
-
-	"apus/sim/reference"
-)
+import "time"
 
 // Values of ConsistencyOption.
 const (
@@ -36,31 +30,4 @@ func (r *run) losesReplica() bool { return r.task.usesBudget() || r.cases.operat
 // losesUnlisted reports whether the only node that knows of a failed write's row may lose its disk.
 func (r *run) losesUnlisted() bool {
 	return r.taskTurn() > 0 || r.cases.operator || r.plan.destroysData()
-}
-
-// newRegisters returns the linearizability checker for a bucket, or nil if its keys are no registers.
-func newRegisters(g *generator) *reference.Registers {
-	if !g.cfg.Strong || slices.ContainsFunc([]string{symlinks, largeObjects, expiry, lifecycle, archive}, g.has) {
-		return nil
-	}
-	keys := slices.Clone(g.keys)
-	for n := range g.maxSingleUse {
-		keys = append(keys, singleUseKey(n))
-	}
-	return reference.NewRegisters(keys, !slices.ContainsFunc([]string{versioning, suspension, objectLock}, g.has))
-}
-
-// checkRegisters checks the entire history of a strongly consistent bucket.
-func (b *bucket) checkRegisters() {
-	if b.registers == nil || b.run.failed() {
-		return
-	}
-	b.run.report.Checks++
-	var undefined reference.Undefined
-	switch err := b.registers.Check(); {
-	case errors.As(err, &undefined):
-		b.run.world.Mark("not checked further: " + err.Error())
-	case err != nil:
-		b.violate("strong/linearizable", "%v", err)
-	}
 }

@@ -1,0 +1,12 @@
+package mutant
+
+// applyBugs returns bugs in "apus apply".
+func applyBugs() []Mutant {
+	const hints = "cases=apply"
+	return []Mutant{
+		foundWith("cases", hints, "apply-key-born-enabled", "a run that fails leaves a key enabled that the file disables", "apply/granted",
+			Edit{"impl/tools/apply/plan_keys.go", `string(expires), "Status", status)`, `string(expires))`}),
+		foundWith("cases", hints, "apply-keeps-membership", "pruning leaves a user in a group", "apply/granted",
+			Edit{"impl/tools/apply/plan_identities.go", "lowered(have.Groups), iam.MaxGroupsOfUser", "lowered(have.Groups)[:min(len(want.Groups), len(have.Groups))], iam.MaxGroupsOfUser"}),
+	}
+}
