@@ -79,10 +79,26 @@ func (op Op) validate() error {
 		return fmt.Errorf("the outcome of %s is %s; a read without a result has %s", kind, outcome, Failed)
 	case outcome == OK && op.Request.namesVersion() && op.Response.VersionID == "":
 		return fmt.Errorf("the response to %s has no version ID; give %q if the store has sent none", kind, Null)
+	case op.Request.unsupportedField() != "":
+		return fmt.Errorf("the model has no rule for %v with %s; leave the request out", op.Request, op.Request.unsupportedField())
 	case op.Return < op.Call:
 		return fmt.Errorf("it returns at %v, before its call at %v; take both times from one clock", op.Return, op.Call)
 	}
 	return nil
+}
+
+// unsupportedField names a part of a request that its rule would ignore, or returns "".
+func (r Request) unsupportedField() string {
+	takesCondition := r.Kind == Put || r.Kind == Complete || r.Kind == Delete && r.VersionID == ""
+	switch {
+	case r.Conditional() && !takesCondition:
+		return "a condition"
+	case r.Tags != "" && r.Kind != Put && r.Kind != PutTags:
+		return "tags"
+	case r.Lock != Lock{} && !slices.Contains([]Kind{Put, PutHold, PutRetention}, r.Kind):
+		return "a lock"
+	}
+	return ""
 }
 
 // timing says when an attempt lets an indefinite write take effect.
@@ -111,7 +127,7 @@ func attempts(steps []step) []attempt {
 
 // mayDependOnUnseen reports whether a write can affect a step whose response does not show what that write has stored.
 func (s step) mayDependOnUnseen() bool {
-	blind := []Kind{PutTags, GetTags, PutHold, PutRetention, ListParts, ListUploads}
+	blind := []Kind{PutTags, GetTags, PutHold, PutRetention, Complete, ListParts, ListUploads}
 	isRefused := s.Response.Outcome == Refused && s.Response.Refusal != NoSuchObject
 	return isRefused || s.Request.Conditional() || slices.Contains(blind, s.Request.Kind)
 }

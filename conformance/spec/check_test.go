@@ -121,31 +121,33 @@ func verdictOf(t *testing.T, history []Op, o Options) Verdict {
 
 // The histories that the contract permits.
 var legal = map[string]string{
-	"sequential":                   "get > 404; put a; get > a; list > a; delete; get > 404; list",
-	"concurrent writes":            "put a at=0-15; put b; get > a",
-	"late PUT":                     "put a > ?; put b; get > b; get > a",
-	"late DELETE":                  "delete > ?; put a; get > a; get > 404",
-	"writes without effect":        "put a; put b > ?; delete > ?; get > a",
-	"conditions":                   "put a if=*; put b if=* > 412; put c if=a; put d if=a > 412; delete if=c; put e if=c > 404",
-	"refused after unseen PUT":     "put a > ?; get > 404; put b if=* > 412",
-	"created after late DELETE":    "delete > ?; put a; put b if=*",
-	"deleting nothing":             "delete if=a; delete if=a > 412; delete if=a > 404",
-	"tags":                         "put a tags=x; tags > x; tag tags=y; tags > y; put b; tags",
-	"versions":                     "set Enabled; put a > id=1; delete > id=2; get > 404; versions > 2: 1:a; delete id=2; get > a id=1",
-	"null version":                 "put a; set Enabled; put b > id=1; set Suspended; put c; versions > null:c 1:b; delete; versions > null: 1:b",
-	"no needless markers":          "set Enabled; delete; put a > id=1; delete > id=2; delete > id=2; versions > 2: 1:a",
-	"late version":                 "set Enabled; put a > ?; put b > id=1; put c > id=2; versions > 2:c 9:a 1:b; delete id=9; get id=9 > 404",
-	"late markers":                 "set Enabled; delete > ?; delete > ?; put a > id=1; get > a id=1; versions > 8: 9: 1:a; delete id=8; get > 404",
-	"late setting":                 "set Enabled > ?; put a; setting; put b > id=1; setting > Enabled",
-	"legal hold":                   "set Enabled; put a on > id=1; delete id=1 bypass > 403; hold id=1; delete id=1; get > 404",
-	"retention":                    "set Enabled; put a until=5 > id=1; retain id=1 until=4 > 403; delete id=1 > 403; delete id=1 bypass",
-	"upload":                       "create > u; part a upload=u; parts upload=u > a; uploads > u; complete a upload=u; get > a-1; uploads",
-	"replaced part":                "create > u; part a upload=u; part b upload=u; complete a upload=u > invalid; complete b upload=u",
-	"repeated completion":          "create > u; part a upload=u; complete a upload=u; delete; complete a upload=u; get > 404",
-	"repetition names the version": "set Enabled; create > u; part a upload=u; complete a upload=u > ?; get > a-1 id=9; complete a upload=u > id=9",
-	"parts of an aborted upload":   "create > u; part a upload=u; abort upload=u; parts upload=u",
-	"upload without a response":    "create > ?; uploads; uploads > u; abort upload=u; part a upload=u > gone",
-	"completion without success":   "create > u; part a upload=u; complete a upload=u > ?; complete a upload=u > gone; get > a-1",
+	"sequential":                    "get > 404; put a; get > a; list > a; delete; get > 404; list",
+	"concurrent writes":             "put a at=0-15; put b; get > a",
+	"late PUT":                      "put a > ?; put b; get > b; get > a",
+	"late DELETE":                   "delete > ?; put a; get > a; get > 404",
+	"writes without effect":         "put a; put b > ?; delete > ?; get > a",
+	"conditions":                    "put a if=*; put b if=* > 412; put c if=a; put d if=a > 412; delete if=c; put e if=c > 404",
+	"refused after unseen PUT":      "put a > ?; get > 404; put b if=* > 412",
+	"created after late DELETE":     "delete > ?; put a; put b if=*",
+	"deleting nothing":              "delete if=a; delete if=a > 412; delete if=a > 404",
+	"tags":                          "put a tags=x; tags > x; tag tags=y; tags > y; put b; tags",
+	"versions":                      "set Enabled; put a > id=1; delete > id=2; get > 404; versions > 2: 1:a; delete id=2; get > a id=1",
+	"null version":                  "put a; set Enabled; put b > id=1; set Suspended; put c; versions > null:c 1:b; delete; versions > null: 1:b",
+	"no needless markers":           "set Enabled; delete; put a > id=1; delete > id=2; delete > id=2; versions > 2: 1:a",
+	"current marker without a name": "set Enabled; put a > id=1; delete > ?; get > 404; delete > id=2; delete id=2; get > a id=1",
+	"unseen part":                   "create > u; part a upload=u > ?; complete a upload=u > ?; get > a-1",
+	"late version":                  "set Enabled; put a > ?; put b > id=1; put c > id=2; versions > 2:c 9:a 1:b; delete id=9; get id=9 > 404",
+	"late markers":                  "set Enabled; delete > ?; delete > ?; put a > id=1; get > a id=1; versions > 8: 9: 1:a; delete id=8; get > 404",
+	"late setting":                  "set Enabled > ?; put a; setting; put b > id=1; setting > Enabled",
+	"legal hold":                    "set Enabled; put a on > id=1; delete id=1 bypass > 403; hold id=1; delete id=1; get > 404",
+	"retention":                     "set Enabled; put a until=5 > id=1; retain id=1 until=4 > 403; delete id=1 > 403; delete id=1 bypass",
+	"upload":                        "create > u; part a upload=u; parts upload=u > a; uploads > u; complete a upload=u; get > a-1; uploads",
+	"replaced part":                 "create > u; part a upload=u; part b upload=u; complete a upload=u > invalid; complete b upload=u",
+	"repeated completion":           "create > u; part a upload=u; complete a upload=u; delete; complete a upload=u; get > 404",
+	"repetition names the version":  "set Enabled; create > u; part a upload=u; complete a upload=u > ?; get > a-1 id=9; complete a upload=u > id=9",
+	"parts of an aborted upload":    "create > u; part a upload=u; abort upload=u; parts upload=u",
+	"upload without a response":     "create > ?; uploads; uploads > u; abort upload=u; part a upload=u > gone",
+	"completion without success":    "create > u; part a upload=u; complete a upload=u > ?; complete a upload=u > gone; get > a-1",
 }
 
 // The histories that neither the contract nor an exception permits. The last request is the first that cannot be explained.
@@ -162,6 +164,7 @@ var illegal = map[string]string{
 	"stale listing":               "put a; list",
 	"listing of a stranger":       "put a; list > a other=b",
 	"listing at rest":             "put a at=0-15; put b; get > a; list > b",
+	"listing after failed tags":   "put a; tag tags=x > ?; delete if=a; get > 404; list > a",
 	"two winners":                 "put a; put b if=a at=10-25; put c if=a at=11-26",
 	"wrongly refused":             "put a; put b if=a > 412",
 	"lost tags":                   "put a; tag tags=x; tags",
@@ -232,6 +235,15 @@ func TestExceptions(t *testing.T) {
 				assert.Equal(t, want, verdictOf(t, parseHistory(text), Options{Exceptions: []Exception{allowed}}), "%s with %s", text, allowed)
 			}
 		}
+	}
+}
+
+func TestRequestsWithoutARule(t *testing.T) {
+	for text, field := range map[string]string{
+		"get if=a > 412": "a condition", "delete id=1 if=a": "a condition", "create tags=x > u": "tags", "create on > u": "a lock",
+	} {
+		_, err := Check(t.Context(), parseHistory(text), Options{})
+		assert.ErrorContains(t, err, "with "+field, text)
 	}
 }
 

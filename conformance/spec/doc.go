@@ -7,8 +7,9 @@
 // its response. A write without a definite response takes effect entirely, at any later time, or never.
 //
 // rules.go says what one request does to a bucket. It follows the Amazon S3 API Reference. Where stores may choose
-// between several responses, a rule returns them all. The rules know neither users nor clocks: every request has all
-// rights, and no retention period ends.
+// between several responses, a rule returns them all. That includes some which differ from Amazon's but lose nothing, such as
+// a deletion of a missing key that adds no delete marker. The conformance suite checks those, and the order of keys in a listing.
+// The rules know neither users nor clocks: every request has all rights, and no retention period ends.
 //
 // # Checking
 //
@@ -20,6 +21,6 @@
 //
 // # Exceptions
 //
-// An [Exception] is a named way in which a store may fall short of the contract. It never changes a rule. It splits
-// the history into further searches, or leaves out what the store does not promise (exceptions.go).
+// An [Exception] is a named way in which a store may fall short of the contract. The rules do not know it.
+// It splits the history into further searches, and rewrites or omits requests in those (exceptions.go).
 package spec

@@ -12,7 +12,7 @@ const (
 	// ListingsApart lets a write reach the object and each kind of listing at different moments. An indefinite write may
 	// reach only some of them. A listing may lose a null version before it gains the one that replaces it.
 	ListingsApart Exception = "listings-apart"
-	// VersioningApart lets each write use either versioning state while the state changes, or after an indefinite change.
+	// VersioningApart lets each write use either versioning state while the state changes. An indefinite change never ends.
 	VersioningApart Exception = "versioning-apart"
 	// UploadsApart lets a completion check the parts, close the upload and store the object at different moments. An indefinite
 	// one may do only some of that. The parts of a completed upload may still be listed.
@@ -54,12 +54,22 @@ func searchesOf(name string, steps, settings []step, o Options) []*Search {
 	return searches
 }
 
-// withoutBusyListings omits the listings during which a write may have been in progress. The others must agree with the objects.
+// withoutBusyListings omits the listings during which a write that can change them may have been in progress. The others must
+// agree with the objects.
 func withoutBusyListings(steps []step) []step {
 	writes := slices.DeleteFunc(slices.Clone(steps), func(s step) bool { return !s.MayHaveWritten() })
 	return slices.DeleteFunc(slices.Clone(steps), func(s step) bool {
-		return s.Request.Kind.Lists() && slices.ContainsFunc(writes, func(w step) bool { return overlaps(w.Op, s.Op) })
+		changing := writesThatChange[s.Request.Kind]
+		disturbs := func(w step) bool { return slices.Contains(changing, w.Request.Kind) && overlaps(w.Op, s.Op) }
+		return changing != nil && slices.ContainsFunc(writes, disturbs)
 	})
+}
+
+// writesThatChange holds the kinds of write that can change each kind of listing.
+var writesThatChange = map[Kind][]Kind{
+	List:         {Put, Delete, Complete},
+	ListVersions: {Put, Delete, Complete},
+	ListUploads:  {CreateUpload, Complete, Abort},
 }
 
 // asListed returns the listings of one kind, and the writes as that kind of listing learns of them. Conditions and locks

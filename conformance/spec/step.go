@@ -124,11 +124,14 @@ func comparableOrder(entries []Entry) []Entry {
 // shown returns the existing versions and uploads whose IDs a response may have returned.
 func (op Op) shown() []Entry {
 	r, got := op.Request, op.Response
-	if got.ETag != "" || r.Kind == Complete { // a completion may repeat an earlier one
+	if got.ETag != "" || r.mayRepeat() {
 		return []Entry{{Key: r.Key, ETag: cmp.Or(got.ETag, r.ETag), VersionID: got.VersionID}}
 	}
 	return got.Entries
 }
+
+// mayRepeat reports whether a write may respond with the version that an earlier write has created.
+func (r Request) mayRepeat() bool { return r.Kind == Complete || r.Kind == Delete && r.VersionID == "" }
 
 // markLearnedIDs sets the field learned of the steps.
 // A client can name only what some response has shown, which also tells the ETag.
@@ -136,7 +139,7 @@ func markLearnedIDs(steps []step) {
 	type id struct{ key, version, upload string }
 	returned, learned := map[id]bool{}, map[id]Entry{}
 	for _, s := range steps {
-		if s.MayHaveWritten() && s.Request.VersionID == "" && s.Request.Kind != Complete {
+		if s.MayHaveWritten() && s.Request.VersionID == "" && !s.Request.mayRepeat() {
 			returned[id{s.Request.Key, s.Response.VersionID, s.Response.UploadID}] = true
 		}
 	}
