@@ -34,7 +34,7 @@ func (in *Injector) serve(ctx context.Context, req *web.Request, next web.Handle
 		outer.Body = io.NopCloser(req.Body)
 	}
 	outer = outer.WithContext(ctx)
-	forSwift := isForSwift(outer)
+	forSwift := bucketInHost(outer, in.Domains) == "" && isForSwift(outer)
 	var served *web.Response
 	var wrapped *http.Response // served, as RoundTrip has got it
 	resp, err := in.RoundTrip(outer, func(passed *http.Request) (*http.Response, error) {

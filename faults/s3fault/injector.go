@@ -188,7 +188,7 @@ type choice struct {
 
 // choose counts a request, and returns its fault or nil.
 func (in *Injector) choose(req *http.Request) (chosen *choice) {
-	if isProbe(req) {
+	if bucketInHost(req, in.Domains) == "" && isProbe(req) {
 		return nil
 	}
 	target := Recognize(req, in.Domains)
