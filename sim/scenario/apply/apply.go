@@ -3,7 +3,8 @@
 // the command is killed. The artifact apply.txt has the files, the plans and the results.
 //
 // A file is a set of facts, such as "this user is in that group". A run that fails leaves a mixture of the files since the
-// store last matched one. So a fact of all those files must hold, and a fact of none of them must not.
+// store last matched one. So a fact of all those files must hold, and a fact of none of them must not. The command enables
+// a key only after it has changed the rights of its user.
 //
 // # Violations
 //
@@ -32,12 +33,14 @@ import (
 	"apus/sim/engine"
 )
 
-// The administrator is the owner of an account that no other workload uses.
+// The administrator is the owner of an account whose buckets and users no other workload changes.
 const account, ownerName, ownerKey = "test2", "test2:tester2", "testing2"
 
 const (
 	// revocationTime is how long a change of a user may take to reach every proxy.
 	revocationTime = 10 * time.Second
+	// maxRunTime is when the administrator gives up on the command.
+	maxRunTime = 10 * time.Minute
 	// OutageGrace is how long a proxy that cannot read a user may use what it has read earlier. This time must pass between
 	// the Settle that ends a series of attempts and the next fault.
 	OutageGrace = 5 * time.Minute
@@ -45,9 +48,9 @@ const (
 
 // Site is the cluster on which the workload runs.
 type Site struct {
-	Proxies   []string // their addresses
-	Transport http.RoundTripper
-	Clock     host.Clock
+	Proxies []string // their addresses
+	HTTP    *http.Client
+	Clock   host.Clock
 	// Count is called with the kind of each fault of the command.
 	Count   func(fault string)
 	Violate func(engine.Violation)
@@ -136,7 +139,7 @@ func (w *Workload) run(ctx context.Context, f faults) (changes []tool.Change, er
 		return nil, err
 	}
 	p := &process{faults: f, workload: w}
-	ctx, p.kill = context.WithCancel(ctx)
+	ctx, p.kill = context.WithTimeout(ctx, maxRunTime)
 	defer p.kill()
 	store, err := tool.Connect(ctx, &iamclient.Client{
 		Endpoint: "http://" + w.site.Proxies[0], HTTP: &http.Client{Transport: p}, Clock: w.site.Clock,

@@ -43,7 +43,7 @@ func (w *Workload) send(ctx context.Context, rng *rand.Rand, c client, method, p
 	if c.user != "" {
 		s3.Sign(req, &target.User{Name: c.key, Key: c.secret}, w.site.Clock.Now())
 	}
-	resp, err := w.site.Transport.RoundTrip(req)
+	resp, err := w.site.HTTP.Do(req)
 	if err != nil {
 		return 0, err.Error()
 	}
@@ -57,8 +57,8 @@ func (w *Workload) send(ctx context.Context, rng *rand.Rand, c client, method, p
 
 // probe lets every client list every bucket. Only a healthy cluster must serve them.
 func (w *Workload) probe(ctx context.Context, rng *rand.Rand, healthy bool) {
-	least, most := mixtures(w.files)
 	for _, c := range allClients() {
+		least, most := mixtures(w.files, c)
 		for _, bucket := range buckets {
 			status, body := w.send(ctx, rng, c, http.MethodGet, "/"+bucket)
 			isListed, isRefused := status/100 == 2, status == http.StatusUnauthorized || status == http.StatusForbidden

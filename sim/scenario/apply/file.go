@@ -89,22 +89,29 @@ func drawFile(rng *rand.Rand, last file) file {
 	return f
 }
 
-// mixtures returns the facts that all of some files have, and those that any has.
-func mixtures(files []file) (least, most file) {
+// mixtures returns the facts that all of some files have, and those that any has. If only the second of two files enables
+// a client, the facts about its user are those of that file.
+func mixtures(files []file, c client) (least, most file) {
+	isNew := len(files) == 2 && !files[0].enables(c) && files[1].enables(c)
 	least.facts, most.facts = map[fact]bool{}, map[fact]bool{}
 	for _, fact := range allFacts() {
 		least.facts[fact] = !slices.ContainsFunc(files, func(f file) bool { return !f.facts[fact] })
 		most.facts[fact] = slices.ContainsFunc(files, func(f file) bool { return f.facts[fact] })
+		if isNew && fact.subject == c.user {
+			most.facts[fact] = files[1].facts[fact]
+		}
 	}
 	return least, most
 }
+
+func (f file) enables(c client) bool { return f.says(c.user, isEnabled) && f.says(c.key, isEnabled) }
 
 // allows reports whether a client may list a bucket.
 func (f file) allows(c client, bucket string) bool {
 	if c.user == "" {
 		return f.says(bucket, isPublic)
 	}
-	if !f.says(c.user, isEnabled) || !f.says(c.key, isEnabled) {
+	if !f.enables(c) {
 		return false
 	}
 	hasRight := func(holder string) bool {

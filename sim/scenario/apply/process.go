@@ -57,7 +57,7 @@ const (
 func (p *process) beginChanges(n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.changing, p.lifetime = true, p.rng.IntN(n+1)
+	p.changing, p.lifetime = true, p.rng.IntN(2*n+1) // a change can take several requests
 }
 
 // next draws the proxy and the fate of a request.
@@ -88,11 +88,11 @@ func (p *process) RoundTrip(req *http.Request) (*http.Response, error) {
 	req.URL.Host = proxy // req.Host stays, as behind a load balancer
 	switch fate {
 	case delivered:
-		return site.Transport.RoundTrip(req)
+		return site.HTTP.Transport.RoundTrip(req)
 	case killed:
 		p.kill()
 	case responseLost:
-		if resp, err := site.Transport.RoundTrip(req); err == nil {
+		if resp, err := site.HTTP.Transport.RoundTrip(req); err == nil {
 			_, _ = io.Copy(io.Discard, resp.Body) // the command does not learn the result
 			_ = resp.Body.Close()
 		}

@@ -17,7 +17,7 @@ func (r *run) startApply(ctx context.Context) {
 		return
 	}
 	r.apply = apply.Start(ctx, r.world, apply.Site{
-		Proxies: r.endpoint.Proxies, Transport: r.endpoint.Client.Transport, Clock: r.cluster.Host(0).Clock, Count: r.countFault,
+		Proxies: r.endpoint.Proxies, HTTP: r.endpoint.Client, Clock: r.cluster.Host(0).Clock, Count: r.countFault,
 		Violate: func(v engine.Violation) {
 			if !r.failed() && !r.forgotten.Load() {
 				r.addViolation(v)

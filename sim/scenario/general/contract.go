@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"apus/conformance/consistency"
 	"apus/conformance/spec"
 	"apus/conformance/target"
+	"apus/impl/tools/layout"
 	"apus/sim/cluster"
 	"apus/sim/engine"
 	"apus/sim/reference"
@@ -50,7 +52,7 @@ func (r *run) addContract(ctx context.Context, name string) (err error) {
 		return nil
 	}
 	readsOnePage := r.listingLimit == 0
-	if r.onlyStrong() && !r.clocksTooWrong && readsOnePage && r.world.Part(name+", the clients of the consistency checker") {
+	if r.consistency != eventual && !r.clocksTooWrong && readsOnePage && r.world.Part(name+", the clients of the consistency checker") {
 		r.contract, err = r.startContractClients(ctx, r.world.Stream("contract of "+name), requestTimeout)
 	}
 	return err
@@ -75,7 +77,8 @@ func (r *run) finishContract(ctx context.Context) {
 func (r *run) startContractClients(ctx context.Context, rng *rand.Rand, timeout time.Duration) (_ *contractClients, err error) {
 	c := &contractClients{run: r, zero: r.world.Now(), numbers: map[contractKey]int{}}
 	o := consistency.Defaults()
-	o.API, o.Owner, o.Policy = "s3", target.User{Name: cluster.AuthUser, Key: cluster.AuthKey}, pick(rng, r.policies...).Name
+	policies := slices.DeleteFunc(slices.Clone(r.policies), func(p layout.Policy) bool { return !p.Strong })
+	o.API, o.Owner, o.Policy = "s3", target.User{Name: cluster.AuthUser, Key: cluster.AuthKey}, pick(rng, policies...).Name
 	o.Clients, o.Keys, o.Seed = pick(rng, 2, 3, 5), pick(rng, 1, 2, 2), rng.Uint64()
 	o.Pause, o.Timeout = pick[time.Duration](rng, 5, 20, 100)*time.Millisecond, timeout
 	o.Duration = 365 * day // send ends the work, but no retention period ends before this
@@ -165,8 +168,12 @@ func (c *contractClients) check() {
 	if r.failed() {
 		return
 	}
+	var results int64
 	for i := range history.Operations { // the timeline and the messages count from the start of the run
 		op := &history.Operations[i]
+		if op.HasResult() {
+			results++
+		}
 		c.record(*op)
 		op.Call, op.Return = c.zero+op.Call, c.zero+op.Return
 	}
@@ -177,7 +184,9 @@ func (c *contractClients) check() {
 	}
 	responses := int64(len(history.Operations))
 	r.count(engine.Workload{Responses: responses})
-	r.report.Checks += responses
+	if r.report.Checks += results; 2*results < responses {
+		r.world.Mark("not checked: most requests of the consistency checker's clients have failed")
+	}
 	if report.Unfinished > 0 { // as for the reference model, that is counted and is no failure
 		r.world.Mark("not checked: a key has too many orders of requests to try")
 		c.save(report)

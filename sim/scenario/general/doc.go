@@ -216,7 +216,7 @@
 //     only through faults.
 //   - Segments that are deleted asynchronously may vanish at any time. Nothing checks that they do.
 //   - As in Swift, a failed erasure-coded upload can set an expiry time that never reaches the
-//     expirer's queue.
+//     expirer's queue. So can any failed write if the only disk with its row is lost.
 //   - After faults, an account may keep old counts of a container until that changes again. As in
 //     Swift, the counts have no timestamp.
 //   - TestReferenceModel in ci/interop checks the model against Python Swift with sequential

@@ -36,18 +36,27 @@ func (o *Operator) setCertificate(ctx context.Context, rng *rand.Rand) {
 	}
 	o.installCertificate(ctx, rng)
 	o.spawn(&o.tasks, func() {
-		refuses := func(m *machine) bool { _, err := o.servedCertificate(ctx, m); return m.serving && err != nil }
-		for end := o.world.Elapsed() + convergenceBound; slices.ContainsFunc(o.running(), refuses); o.sleep(pollInterval) {
-			if o.world.Elapsed() > end || o.failed() { // checkServedCertificates reports it
-				return
-			}
-		}
-		https := o.selected(func(m *machine) bool { return m.serving && !m.down })
+		https := o.awaitHTTPS(ctx)
 		o.installCertificate(ctx, rng)
-		for end := o.world.Elapsed() + 2*tlsconfig.ReloadInterval; o.world.Elapsed() < end; o.sleep(time.Second) {
+		for end := o.world.Elapsed() + 2*tlsconfig.ReloadInterval; o.world.Elapsed() < end && !o.failed(); o.sleep(time.Second) {
 			o.checkRenewal(ctx, pick(rng, https...))
 		}
 	})
+}
+
+// awaitHTTPS returns the machines that serve clients, once all of them do so over HTTPS.
+func (o *Operator) awaitHTTPS(ctx context.Context) []*machine {
+	refuses := func(m *machine) bool { _, err := o.servedCertificate(ctx, m); return err != nil }
+	for end := o.world.Elapsed() + convergenceBound; !o.failed(); o.sleep(pollInterval) {
+		serving := o.selected(func(m *machine) bool { return m.serving && !m.down })
+		if len(serving) > 0 && !slices.ContainsFunc(serving, refuses) {
+			return serving
+		}
+		if o.world.Elapsed() > end {
+			o.failWith(o.describe(ctx), "certificate", "after %v, not all proxies serve HTTPS", convergenceBound)
+		}
+	}
+	return nil
 }
 
 // checkRenewal checks that a machine which has served HTTPS still does, unless it has a fault.
