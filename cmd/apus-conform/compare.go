@@ -22,9 +22,12 @@ func compareCommand(code *int) *cobra.Command {
 			"or passed and is now unsupported, blocked, skipped or missing.\n\n" +
 			"Exit codes: 0 there is no regression, 1 there is one,\n" +
 			"2 a report is invalid or incomplete, or the reports have no case in common.",
-		Example: "  apus-conform s3 --endpoint … --json >new.json\n  apus-conform compare old.json new.json",
-		Args:    cobra.ExactArgs(2), SilenceUsage: true, SilenceErrors: true,
+		Example:      "  apus-conform s3 --endpoint … --json >new.json\n  apus-conform compare old.json new.json",
+		SilenceUsage: true, SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, names []string) error {
+			if len(names) != 2 {
+				return fmt.Errorf("the arguments are %q; give the files of two reports, the older one first", names)
+			}
 			before, err := readReport(names[0])
 			if err != nil {
 				return err

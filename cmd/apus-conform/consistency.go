@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -65,11 +66,11 @@ func (o *consistencyOptions) addFlags(f *pflag.FlagSet) {
 		o.features[feature] = f.Bool(string(feature), false, "with --api s3: "+usage)
 	}
 	f.IntVar(&o.Clients, "clients", o.Clients, "number of concurrent clients, spread over the endpoints")
-	f.IntVar(&o.Keys, "keys", o.Keys, "number of keys in use at a time")
+	f.IntVar(&o.Keys, "keys", o.Keys, "number of keys in use at a time, up to 100")
 	f.Uint64Var(&o.Seed, "seed", o.Seed, "seed for generating the requests and the order of the faults")
 	f.DurationVar(&o.Duration, "duration", o.Duration, "duration of the workload")
 	f.DurationVar(&o.Timeout, "timeout", o.Timeout, "time limit of one request")
-	f.StringArrayVar(&o.faults, "fault", nil, "shell command that begins a fault; may be repeated, each with its --heal")
+	f.StringArrayVar(&o.faults, "fault", nil, "shell command that begins a fault and returns within a minute; may be repeated, each with its --heal")
 	f.StringArrayVar(&o.heals, "heal", nil, "shell command that ends the corresponding --fault")
 	f.StringArrayVar(&o.docker, "docker", nil, "Docker container to inject faults into; repeat it for more containers")
 	f.StringSliceVar(&o.dockerFaults, "docker-faults", consistency.DockerFaultKinds, "faults for each Docker container")
@@ -82,6 +83,9 @@ func (o *consistencyOptions) addFlags(f *pflag.FlagSet) {
 }
 
 func (o *consistencyOptions) run(ctx context.Context, flags *pflag.FlagSet) (int, error) {
+	if flags.Changed("docker-faults") && len(o.docker) == 0 {
+		return exitCannotRun, errors.New("--docker-faults has no effect without a container; name one with --docker")
+	}
 	obtain := o.test
 	if o.history != "" {
 		signal.Reset(syscall.SIGTERM, syscall.SIGINT) // there is nothing to clean up
@@ -98,11 +102,27 @@ func (o *consistencyOptions) run(ctx context.Context, flags *pflag.FlagSet) (int
 	fmt.Fprintf(os.Stderr, "wrote history.html to %s\n", o.out)
 	switch report.Verdict {
 	case spec.Anomalous:
-		return exitFailed, nil
+		return exitFailed, o.keepEvidence(report)
 	case spec.Undecided:
 		return exitCannotRun, errors.New("the check is undecided")
 	}
 	return 0, nil
+}
+
+// keepEvidence copies the files of a new anomaly to a directory of their own, because the next run overwrites them.
+func (o *consistencyOptions) keepEvidence(report *consistency.Report) error {
+	if o.history != "" {
+		return nil
+	}
+	dir := filepath.Join(o.out, "anomalous-"+report.Start.UTC().Format("20060102-150405"))
+	err := os.MkdirAll(dir, 0o777)
+	if err == nil {
+		err = report.Save(dir)
+	}
+	if err == nil {
+		fmt.Fprintf(os.Stderr, "kept a copy of both files in %s\n", dir)
+	}
+	return o.outError(err)
 }
 
 // outError explains an error of the directory for the report. It returns nil for nil.
@@ -131,8 +151,6 @@ func (o *consistencyOptions) test(ctx context.Context) (*consistency.Report, err
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP) // a lost terminal must not leave a fault behind
 	defer stop()
-	// A second Ctrl-C ends the process.
-	defer context.AfterFunc(ctx, func() { signal.Reset(syscall.SIGTERM, syscall.SIGINT) })()
 	o.Started = func(container string) {
 		fmt.Fprintf(os.Stderr, "running %d clients for %s in container %s; Ctrl-C ends the workload\n", o.Clients, o.Duration, container)
 	}
@@ -148,7 +166,7 @@ func (o *consistencyOptions) test(ctx context.Context) (*consistency.Report, err
 
 func (o *consistencyOptions) addFaults(ctx context.Context) error {
 	if len(o.faults) != len(o.heals) {
-		return fmt.Errorf("--fault is given %d times and --heal %d times; give each --fault a --heal, which may be \"true\"",
+		return fmt.Errorf("the numbers of --fault and --heal are %d and %d; give each --fault a --heal, which may be \"true\"",
 			len(o.faults), len(o.heals))
 	}
 	for i, begin := range o.faults {

@@ -10,10 +10,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"os"
 	"os/signal"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -45,6 +47,7 @@ type options struct {
 	owner, stranger, guest   target.User
 	admin                    target.User
 	jobs                     int
+	timeout                  time.Duration
 	list, coverage           bool
 	asJSON, quiet, strict    bool
 }
@@ -52,6 +55,10 @@ type options struct {
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	context.AfterFunc(ctx, func() {
+		stop() // the next signal ends the process
+		fmt.Fprintln(os.Stderr, "apus-conform: cleaning up; another Ctrl-C ends the command at once, and can leave data or a fault behind")
+	})
 	code := 0
 	if err := command(&code).ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(terminal.Safe(os.Stderr), "apus-conform:", err)
@@ -107,6 +114,7 @@ func (o *options) runFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.junit, "junit", "", "write a JUnit report to this file")
 	f.StringVar(&o.html, "html", "", "write an HTML report to this file")
 	f.IntVar(&o.jobs, "jobs", 4, "number of cases to run in parallel")
+	f.DurationVar(&o.timeout, "timeout", target.NewClient().Timeout, "time limit of one request")
 	f.BoolVar(&o.list, "list", false, "list the cases with their expectations and exit")
 	f.BoolVar(&o.coverage, "coverage", false, "with --list: count the cases of each feature, by resource")
 	f.BoolVar(&o.asJSON, "json", false, "print results as JSON lines")
@@ -121,8 +129,15 @@ func run(ctx context.Context, o options) (int, error) {
 		return exitCannotRun, fmt.Errorf("--auth is missing; give the endpoint's auth URL, for example http://127.0.0.1:8080/auth/v1.0")
 	}
 	t := &target.Target{AuthURL: o.auth, Owner: o.owner, Stranger: o.stranger, Guest: o.guest, Admin: o.admin,
-		Client: target.NewClient(), Dial: target.Dial, StorageDomain: o.domain}
-	return o.runAndReport(o.auth, api.Cases(), func(run suite.Options) ([]suite.Result, error) { return api.Run(ctx, t, run) })
+		Client: o.client(), Dial: target.Dial, StorageDomain: o.domain}
+	return o.runAndReport(ctx, o.auth, caseSet{known: api.Cases(), offered: api.Cases()},
+		func(ctx context.Context, run suite.Options) ([]suite.Result, error) { return api.Run(ctx, t, run) })
+}
+
+func (o options) client() *http.Client {
+	c := target.NewClient()
+	c.Timeout = o.timeout
+	return c
 }
 
 func (o options) printCases(cases []suite.Case) error {
@@ -136,30 +151,54 @@ func (o options) printCases(cases []suite.Case) error {
 	return report.List(os.Stdout, cases)
 }
 
-// runAndReport runs the cases, prints the reports and returns the exit code. all are the cases that a file of known failures may name.
-func (o options) runAndReport(endpoint string, all []suite.Case, run func(suite.Options) ([]suite.Result, error)) (int, error) {
-	known, err := o.readKnown(all)
+// runner runs the cases of one API.
+type runner func(context.Context, suite.Options) ([]suite.Result, error)
+
+// maxOutages is the number of cases in a row that an outage may block before the run ends.
+const maxOutages = 8
+
+var errOutage = fmt.Errorf("the run has ended because the set-ups of %d cases in a row got a server error or no response; "+
+	"repair the server", maxOutages)
+
+// runWithProgress runs the cases until the server seems to be down.
+func (o options) runWithProgress(ctx context.Context, run runner) ([]suite.Result, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	showsProgress, done, outages := !o.quiet && terminal.Is(os.Stderr), 0, 0
+	results, err := run(ctx, suite.Options{Match: o.match, Exclude: o.exclude, Jobs: o.jobs, Done: func(r suite.Result) {
+		if done++; showsProgress {
+			fmt.Fprintf(os.Stderr, "\r%4d  %-60.60s", done, r.ID)
+		}
+		if r.Incomplete {
+			outages++
+		} else if r.Verdict != suite.Skipped {
+			outages = 0
+		}
+		if outages == maxOutages {
+			cancel(errOutage)
+		}
+	}})
+	if showsProgress {
+		fmt.Fprintf(os.Stderr, "\r%70s\r", "")
+	}
+	return results, cmp.Or(context.Cause(ctx), err)
+}
+
+// runAndReport runs the cases, prints the reports and returns the exit code.
+func (o options) runAndReport(ctx context.Context, endpoint string, cases caseSet, run runner) (int, error) {
+	if err := o.check(cases); err != nil {
+		return exitCannotRun, err
+	}
+	known, err := o.readKnown(cases.known)
 	if err != nil {
 		return exitCannotRun, err
 	}
-	done := 0
-	results, err := run(suite.Options{Match: o.match, Exclude: o.exclude, Jobs: o.jobs, Done: func(r suite.Result) {
-		done++
-		if !o.quiet {
-			fmt.Fprintf(os.Stderr, "\r%4d  %-60.60s", done, r.ID)
-		}
-	}})
-	if !o.quiet {
-		fmt.Fprintf(os.Stderr, "\r%70s\r", "")
-	}
+	results, err := o.runWithProgress(ctx, run)
 	if err != nil && len(results) == 0 {
 		return exitCannotRun, err
 	}
-	if len(results) == 0 {
-		return exitCannotRun, fmt.Errorf("--match %q and --exclude %q leave no case; see --list", o.match, o.exclude)
-	}
 	warnOfLeftovers(terminal.Safe(os.Stderr), results)
-	runErr := cmp.Or(err, outageError(results))
+	runErr := cmp.Or(err, outageError(results), untestedError(results))
 	if o.writeKnown != "" && runErr == nil {
 		known = known.Update(results, o.strict)
 		if err := writeFile(o.writeKnown, known.Write); err != nil {
@@ -230,6 +269,15 @@ func outageError(results []suite.Result) error {
 	}
 	return fmt.Errorf("the run is incomplete: the set-up of %s got a server error or no response; "+
 		"repair the server, or omit the case with --exclude", results[i].ID)
+}
+
+// untestedError returns an error if no case has reached its subject.
+func untestedError(results []suite.Result) error {
+	isDecided := func(r suite.Result) bool { return r.Verdict == suite.Passed || r.Verdict == suite.Failed }
+	if slices.ContainsFunc(results, isDecided) {
+		return nil
+	}
+	return errors.New("no case has passed or failed, so the run has tested nothing; the report gives the reason for each")
 }
 
 // warnOfLeftovers prints the cleanups that have failed.

@@ -28,7 +28,8 @@ func s3Command(code *int) *cobra.Command {
 			"Each case has a source, such as a page of Amazon's documentation, and a severity: critical, major or minor.\n\n" +
 			"A case is unsupported if the endpoint returns NotImplemented, blocked if its set-up fails, and skipped if it\n" +
 			"needs a user or a destination that was not given. Such a case neither passes nor fails; see --strict.\n" +
-			"If a set-up gets a server error or no response, the run is incomplete, and its exit code is 2.\n\n" +
+			"If a set-up gets a server error or no response, the run is incomplete, and its exit code is 2.\n" +
+			"So it is if no case passes or fails.\n\n" +
 			exitCodes,
 		Example: "  apus-conform s3 --endpoint http://127.0.0.1:8080 --user test:tester --key testing\n" +
 			"  apus-conform s3 --endpoint … --user2 test2:tester2 --key2 testing2 --match 'upload-*,part-*' --junit report.xml\n" +
@@ -75,8 +76,9 @@ func runS3(ctx context.Context, o s3Options) (int, error) {
 			return exitCannotRun, err
 		}
 	}
-	t := &target.Target{Owner: o.owner, Stranger: o.stranger, Guest: o.guest, Region: o.region, Client: target.NewClient(), Dial: target.Dial}
-	return o.runAndReport(o.endpoint, s3.Cases(), func(run suite.Options) ([]suite.Result, error) {
+	t := &target.Target{Owner: o.owner, Stranger: o.stranger, Guest: o.guest, Region: o.region, Client: o.client(), Dial: target.Dial}
+	cases := caseSet{known: s3.Cases(), offered: o.cases.Cases()}
+	return o.runAndReport(ctx, o.endpoint, cases, func(ctx context.Context, run suite.Options) ([]suite.Result, error) {
 		o.cases.Options = run
 		return s3.Run(ctx, t, o.cases)
 	})

@@ -3,6 +3,7 @@ package consistency
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -72,7 +73,7 @@ func (r *Report) blindSpots(timedOut bool) (reasons []string) {
 		}
 	}
 	add(r.Unfinished > 0 && timedOut, "the check has timed out; raise --check-timeout")
-	add(r.Unfinished > 0 && !timedOut, "%d of %d searches had too many orders to try; lower --clients, or raise --keys",
+	add(r.Unfinished > 0 && !timedOut, "%d of %d searches had too many orders to try; lower --clients, or raise --keys, which can be up to 100",
 		r.Unfinished, len(r.searches))
 	for _, p := range purposes {
 		if !(&Options{Features: r.Features}).has(p.feature) {
@@ -92,6 +93,7 @@ func (r *Report) blindSpots(timedOut bool) (reasons []string) {
 	decisive := r.countDecisiveReads()
 	add(decisive < minResults, "only %d reads could have shown a lost write, because indefinite writes excuse the others; %s",
 		decisive, moreResults)
+	add(r.stoppedWriting(), "no PUT succeeded in the second half of the workload; the store has not recovered")
 	add(!slices.ContainsFunc(r.Operations, func(op Op) bool { return op.Final }), "nothing was read after the workload")
 	if unread := r.unansweredFinalReads(); len(unread) > 0 {
 		add(true, "%d of the reads after the workload had no result at any endpoint, such as %s; "+
@@ -101,6 +103,20 @@ func (r *Report) blindSpots(timedOut bool) (reasons []string) {
 		add(o.Error != "", "the fault %q has failed: %s", o.Fault, o.Error)
 	}
 	return reasons
+}
+
+// stoppedWriting reports whether PUTs have succeeded only in the first half of the workload.
+func (r *Report) stoppedWriting() bool {
+	first, last, lastPut := time.Duration(math.MaxInt64), time.Duration(0), time.Duration(-1)
+	for _, op := range r.Operations {
+		if !op.Final {
+			first, last = min(first, op.Call), max(last, op.Call)
+		}
+		if op.Request.Kind == spec.Put && op.Response.Outcome == spec.OK {
+			lastPut = max(lastPut, op.Return)
+		}
+	}
+	return lastPut >= 0 && lastPut < first+(last-first)/2
 }
 
 // unansweredFinalReads describes the reads after the workload to which no endpoint has given a result.

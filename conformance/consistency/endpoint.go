@@ -50,7 +50,7 @@ func (e *endpoint) connect(ctx context.Context, own *scope.Scope) error {
 		return nil
 	}
 	if err := e.authenticate(ctx); err != nil {
-		return err
+		return fmt.Errorf("%w; every endpoint must respond at the start, and an S3 store needs --api s3", err)
 	}
 	e.client = own.Swift(&target.Target{Owner: *e.user.Load(), Client: e.client}).Client
 	return nil
@@ -71,6 +71,8 @@ func (e *endpoint) do(ctx context.Context, op *Op, content string) {
 	op.Endpoint = e.url
 	resp, err := e.send(ctx, encode(op.Request, content, e.API))
 	switch {
+	case errors.Is(err, errNotSent) && ctx.Err() != nil: // the time for the final reads is up
+		op.Status, op.Response.Outcome = "not sent", spec.Failed
 	case errors.Is(err, errNotSent):
 		op.Status, op.Response.Outcome = noConnection, spec.Failed
 	case os.IsTimeout(err):

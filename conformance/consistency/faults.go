@@ -38,7 +38,7 @@ func (s *Session) injectFaults(ctx context.Context) {
 				}
 			case round == 0:
 				now := s.elapsed()
-				s.addOutage(Outage{Fault: f.Name, Begin: now, End: now, Error: "the workload has ended before its turn"})
+				s.addOutage(Outage{Fault: f.Name, Begin: now, End: now, Error: "the workload ended before this fault could begin"})
 			}
 		}
 	}
@@ -49,14 +49,21 @@ func (s *Session) inject(ctx context.Context, f Fault) bool {
 	do := func(step func(context.Context) error) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandTimeout)
 		defer cancel()
-		return step(ctx)
+		err := step(ctx)
+		if err != nil && ctx.Err() != nil {
+			return fmt.Errorf("a command did not return within %v, and was stopped: %w", commandTimeout, err)
+		}
+		return err
 	}
 	outage := Outage{Fault: f.Name, Begin: s.elapsed()}
 	err := do(f.Begin)
 	if err == nil {
 		wait(ctx, s.options.FaultDuration)
 	}
-	if err = errors.Join(err, do(f.End)); err != nil {
+	if endErr := do(f.End); endErr != nil {
+		err = errors.Join(err, fmt.Errorf("it could not be ended, and MAY STILL BE IN PLACE: %w", endErr))
+	}
+	if err != nil {
 		outage.Error = strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
 	outage.End = s.elapsed()
@@ -102,6 +109,11 @@ type dockerContainer struct {
 
 // DockerFaults returns a fault of each kind for a running Docker container. It needs the command docker.
 func DockerFaults(ctx context.Context, name string, kinds []string) (faults []Fault, err error) {
+	for _, kind := range kinds {
+		if !slices.Contains(DockerFaultKinds, kind) {
+			return nil, fmt.Errorf("there is no fault %q, only %s", kind, strings.Join(DockerFaultKinds, ", "))
+		}
+	}
 	text, err := docker(ctx, "container", "inspect", "--format", "{{json .}}", "--", name)
 	if err != nil {
 		return nil, err
@@ -133,8 +145,6 @@ func (c dockerContainer) commands(name, kind string) (begin, end [][]string, err
 		return [][]string{{"kill", "--", name}}, [][]string{{"start", "--", name}}, nil
 	case kind == "pause":
 		return [][]string{{"pause", "--", name}}, [][]string{{"unpause", "--", name}}, nil
-	case kind != "partition":
-		return nil, nil, fmt.Errorf("there is no fault %q, only %s", kind, strings.Join(DockerFaultKinds, ", "))
 	case usesHost || len(networks) == 0:
 		return nil, nil, errors.New("the container has no network of its own, which the fault partition needs")
 	}

@@ -15,9 +15,13 @@ package consistency
 
 import (
 	"encoding/json/v2"
+	"errors"
 	"fmt"
 	"os"
 	"time"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"apus/conformance/spec"
 )
@@ -36,7 +40,7 @@ type History struct {
 type Op struct {
 	spec.Op
 	Endpoint string `json:"endpoint"`
-	// Status is a status code with S3's error code, "timeout", "no connection" or "broken connection".
+	// Status is a status code with S3's error code, "timeout", "no connection", "not sent" or "broken connection".
 	Status    string `json:"status"`
 	RequestID string `json:"request_id,omitempty"` // by which the store's logs know the request
 	Error     string `json:"error,omitempty"`
@@ -78,6 +82,15 @@ func Load(name string) (*History, error) {
 	if err != nil {
 		return nil, err
 	}
+	if text, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), text); err != nil {
+		return nil, err
+	}
 	h := &History{}
-	return h, json.Unmarshal(text, h, jsonOptions)
+	if err := json.Unmarshal(text, h, jsonOptions); err != nil {
+		return nil, err
+	}
+	if len(h.Operations) == 0 {
+		return nil, errors.New("the file has no operations")
+	}
+	return h, nil
 }

@@ -44,10 +44,10 @@ func (s *Session) ReadBack(ctx context.Context) {
 // readFinally sends a read to one endpoint, and repeats it if the store responds with an error.
 func (s *Session) readFinally(ctx context.Context, endpoint int, r spec.Request) spec.Response {
 	const attempts = 3
-	for n := 1; ; n++ { // once the time is up, the history still gets the read, as one without a connection
+	for n := 1; ; n++ { // once the time is up, the history still gets the read, as one that was not sent
 		op := Op{Client: endpoint, Request: r, Final: true}
 		s.record(ctx, s.endpoints[endpoint], &op, "")
-		if op.HasResult() || op.Status == noConnection || n == attempts {
+		if op.HasResult() || op.Status == noConnection || ctx.Err() != nil || n == attempts {
 			return op.Response
 		}
 		wait(ctx, s.options.ErrorPause)

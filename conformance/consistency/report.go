@@ -82,19 +82,20 @@ func (r *Report) writeErrors(w io.Writer) {
 	}
 }
 
-// writeFaults shows each fault, with the outcomes of the requests that overlapped it.
+// writeFaults shows each fault, with the outcomes and the longest duration of the requests that overlapped it.
 func (r *Report) writeFaults(w io.Writer) {
 	if len(r.Faults) > 0 {
-		fmt.Fprintln(w, "\nfrom\tto\t"+outcomeColumns+"\tfault")
+		fmt.Fprintln(w, "\nfrom\tto\t"+outcomeColumns+"\tslowest\tfault")
 	}
 	for _, o := range r.Faults {
-		counts := outcomes{}
+		counts, slowest := outcomes{}, time.Duration(0)
 		for _, op := range r.Operations {
 			if o.overlaps(op.Call, op.Return) {
 				counts[op.Response.Outcome]++
+				slowest = max(slowest, op.Return-op.Call)
 			}
 		}
-		fmt.Fprintf(w, "%.1f s\t%.1f s\t%v\t%q\n", o.Begin.Seconds(), o.End.Seconds(), counts, o.Fault)
+		fmt.Fprintf(w, "%.1f s\t%.1f s\t%v\t%.3f s\t%q\n", o.Begin.Seconds(), o.End.Seconds(), counts, slowest.Seconds(), o.Fault)
 	}
 }
 

@@ -1,6 +1,7 @@
 package consistency
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,11 +114,11 @@ func (s *Session) createContainer(ctx context.Context) error {
 		_, _ = e.send(ctx, message{method: "DELETE"}) // it may exist all the same; the error below names it
 	}
 	if err != nil {
-		return fmt.Errorf("creating the container %s: %w; check --endpoint", e.container, err)
+		return fmt.Errorf("creating the container %s: %w; check --endpoint; each must respond at the start", e.container, err)
 	}
 	if !resp.succeeded() {
 		return fmt.Errorf("creating the container %s at %s: the response is %d %.300q; %s",
-			e.container, e.url, resp.status, resp.body, advice)
+			e.container, e.url, resp.status, cmp.Or(resp.code, resp.body), advice)
 	}
 	return nil
 }
@@ -138,7 +139,7 @@ func (s *Session) prepare(ctx context.Context) error {
 		resp, err := e.send(ctx, message{method: "PUT", key: probeKey, body: body})
 		switch got := resp.header.Get("ETag"); {
 		case err != nil:
-			return fmt.Errorf("writing an object: %w; check --endpoint", err)
+			return fmt.Errorf("writing an object: %w; check --endpoint; each must respond at the start", err)
 		case !resp.succeeded():
 			return fmt.Errorf("writing an object at --endpoint %s: the response is %v; "+
 				"all endpoints must belong to one store and work at the start", e.url, resp)

@@ -138,7 +138,7 @@ func TestUndecided(t *testing.T) {
 		{"has no conditions", with(Conditional), "unsupported: the store responded with 501"},
 		{"", func(o *Options) { o.CheckTimeout = 1 }, "raise --check-timeout"},
 		{"", func(o *Options) { o.Faults, o.FaultPause = []Fault{{"stop", fails, fails}}, 1 }, `the fault "stop" has failed: no such node`},
-		{"", func(o *Options) { o.Faults, o.FaultPause = []Fault{{"stop", fails, fails}}, 9*time.Minute }, "has ended before its turn"},
+		{"", func(o *Options) { o.Faults, o.FaultPause = []Fault{{"stop", fails, fails}}, 9*time.Minute }, "before this fault could begin"},
 	} {
 		r := runAgainst(t, newFakeStore(c.defect), 200, c.change)
 		assert.Equal(t, spec.Undecided, r.Verdict, c.want)
@@ -170,7 +170,7 @@ func TestDockerCommands(t *testing.T) {
 	begin, end, err := c.commands("node", "partition")
 	require.NoError(t, err)
 	assert.Equal(t, "[[network disconnect -- n node]] [[network connect --alias=a --ip=10.0.0.2 -- n node]]", fmt.Sprint(begin, end))
-	_, _, err = c.commands("node", "melt")
+	_, err = DockerFaults(t.Context(), "node", []string{"melt"})
 	assert.ErrorContains(t, err, `no fault "melt"`)
 	c.HostConfig.AutoRemove = true
 	_, _, err = c.commands("node", "kill")
@@ -190,9 +190,25 @@ func TestHistoryPageShowsMarkupAsText(t *testing.T) {
 	}
 }
 
+func TestStoreThatStopsWriting(t *testing.T) {
+	for lastSuccess, want := range map[time.Duration]bool{10: true, 60: false} {
+		r := &Report{History: &History{}}
+		for at := range time.Duration(100) {
+			op := Op{Call: at, Return: at, Request: spec.Request{Kind: spec.Put}, Response: spec.Response{Outcome: spec.Indefinite}}
+			if at <= lastSuccess {
+				op.Response.Outcome = spec.OK
+			}
+			r.Operations = append(r.Operations, op)
+		}
+		assert.Equal(t, want, r.stoppedWriting(), lastSuccess)
+	}
+}
+
 func TestBadHistories(t *testing.T) {
 	for text, want := range map[string]string{
-		`{"operations": [{"method": "PUT"}]}`:                    `"method"`,
+		`{}`:                                  "no operations",
+		"\ufeff" + `{"operations": []}`:       "no operations",
+		`{"operations": [{"method": "PUT"}]}`: `"method"`,
 		`{"operations": [{"request": {"kind": "Rename"}}]}`:      `operation 1: the kind "Rename" is unknown`,
 		`{"operations": [{"request": {"kind": "GetObject"}}]}`:   `the outcome "" is unknown`,
 		`{"operations": [{"request": {"kind": "GetObject"}, "ca`: "unexpected EOF",

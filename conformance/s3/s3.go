@@ -12,11 +12,13 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"sort"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -102,6 +104,13 @@ func Run(ctx context.Context, t *target.Target, o Options) ([]suite.Result, erro
 	if err != nil {
 		return nil, err
 	}
+	if o.SecondEndpoint != nil {
+		second := *t
+		second.Owner.Storage = o.SecondEndpoint
+		if _, _, err := connect(ctx, &second); err != nil {
+			return nil, fmt.Errorf("--endpoint2 is %q: %w", o.SecondEndpoint, err)
+		}
+	}
 	own := scope.New(o.Name)
 	o.Name = own.Name()
 	return suite.Run(ctx, own.S3(t), info, o.casesFor(own, ahead), o.Options)
@@ -111,7 +120,7 @@ func Run(ctx context.Context, t *target.Target, o Options) ([]suite.Result, erro
 // clock.
 func connect(ctx context.Context, t *target.Target) (map[string]any, time.Duration, error) {
 	info, header, err := suite.ReadInfo(ctx, t)
-	if err != nil {
+	if err != nil && !errors.Is(err, suite.ErrNoInfo) { // only Swift has /info
 		return nil, 0, err
 	}
 	date, err := http.ParseTime(header.Get("Date"))
@@ -119,13 +128,33 @@ func connect(ctx context.Context, t *target.Target) (map[string]any, time.Durati
 		return nil, 0, fmt.Errorf("GET /info at %s: invalid Date header %q; signing requests requires the endpoint's time", t.Root(), header.Get("Date"))
 	}
 	ahead := time.Until(date)
-	probe := suite.Case{ID: "access", Judge: func(t *suite.Trial) {
-		newEnv(t, ahead).do("GET", "").status(http.StatusOK)
+	probe := suite.Case{ID: "access", Judge: func(trial *suite.Trial) {
+		e := newEnv(trial, ahead)
+		e.checkUser(&t.Owner, "--endpoint, --user, --key and --region")
+		e.checkUser(&t.Stranger, "--user2 and --key2")
+		e.checkUser(&t.Guest, "--user3 and --key3")
 	}}
 	if r := probe.Run(ctx, t, info, "probe"); r.Verdict != suite.Passed {
-		return nil, 0, fmt.Errorf("listing the buckets of %q at %s: %s; check the options for endpoint, user, key and region", t.Owner.Name, t.Root(), r.Message)
+		firstLine, _, _ := strings.Cut(r.Message, "\n")
+		return nil, 0, errors.New(firstLine)
 	}
 	return info, ahead, nil
+}
+
+// checkUser fails unless the store knows a user's key, if the user is given. Only the owner must have the right to list buckets.
+func (e *Env) checkUser(u *target.User, flags string) {
+	isOwner := u == &e.Target.Owner
+	if !isOwner && !u.Known() {
+		return
+	}
+	resp := e.do("GET", "", as(u))
+	if resp.code == http.StatusOK {
+		return
+	}
+	code := resp.errorCode()
+	if isOwner || code == "SignatureDoesNotMatch" || code == "InvalidAccessKeyId" {
+		e.Failf("listing the buckets of %q at %s: the response is %d %.60q; check %s", u.Name, e.Target.Root(), resp.code, code, flags)
+	}
 }
 
 func newEnv(t *suite.Trial, ahead time.Duration) *Env {

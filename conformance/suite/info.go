@@ -3,12 +3,16 @@ package suite
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 
 	"apus/conformance/target"
 )
+
+// ErrNoInfo means that something else than Swift's document is at /info. ReadInfo returns the header with it.
+var ErrNoInfo = errors.New("the response is not a JSON object")
 
 // ReadInfo returns the decoded body and the headers of GET /info. An endpoint without /info is
 // treated as having no optional features.
@@ -31,7 +35,7 @@ func ReadInfo(ctx context.Context, t *target.Target) (map[string]any, http.Heade
 		return info, resp.Header, nil
 	}
 	if err := json.Unmarshal(text, &info); err != nil {
-		return nil, nil, fmt.Errorf("GET /info: the response is not JSON: %w", err)
+		return map[string]any{}, resp.Header, fmt.Errorf("GET %s: %w; check the URL of the endpoint", req.URL, ErrNoInfo)
 	}
 	return info, resp.Header, nil
 }

@@ -61,7 +61,7 @@ func (o Options) Select(cases []Case) ([]Case, error) {
 // matches reports whether an ID matches one of the comma-separated globs.
 func matches(globs, id string) (bool, error) {
 	for glob := range strings.SplitSeq(globs, ",") {
-		if ok, err := path.Match(glob, id); err != nil {
+		if ok, err := path.Match(strings.TrimSpace(glob), id); err != nil {
 			return false, fmt.Errorf("%q: %w", glob, err)
 		} else if ok {
 			return true, nil

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -31,12 +32,20 @@ func ParseStore(text string) (*url.URL, error) {
 	switch {
 	case err != nil || u.Hostname() == "" || !slices.Contains([]string{"http", "https"}, u.Scheme):
 		return nil, fmt.Errorf("%q is not the URL of a store; %s", text, remedy)
+	case !isPort(u.Port()):
+		return nil, fmt.Errorf("%q has no valid port; %s", text, remedy)
 	case u.User != nil:
 		return nil, errors.New("the URL of the store must not have a user or a password; each client signs with its own keys")
 	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "":
 		return nil, fmt.Errorf("%q: the URL of the store must not have a path or a query, because clients sign those; %s", text, remedy)
 	}
 	return u, nil
+}
+
+// isPort reports whether the port of a URL is valid, or absent.
+func isPort(text string) bool {
+	_, err := strconv.ParseUint(text, 10, 16)
+	return err == nil || text == ""
 }
 
 // NewProxy returns a proxy for a store. It logs the requests that it cannot pass on.

@@ -1,6 +1,7 @@
 package s3fault
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -150,6 +151,9 @@ func matches(pattern, text string) bool {
 func checkOperation(pattern string) error {
 	if pattern == reads || pattern == writes {
 		return nil
+	}
+	if pattern == "" {
+		return errors.New("an operation is missing beside a comma; write the list without spaces, as in PutObject,GetObject")
 	}
 	for _, o := range operations {
 		if matches(pattern, o.name) {

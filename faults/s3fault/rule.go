@@ -127,6 +127,8 @@ const example = `as in "error after PutObject p=0.2"`
 func parseRule(words []line.Word) (r Rule, err error) {
 	r = Rule{Effect: Effect(words[0].Text), P: 1, Bytes: halfOfTheBody}
 	switch {
+	case words[0].Is("mild"), words[0].Is("at"):
+		return r, fmt.Errorf("%q begins faults of machines, which only apus aio has; give rules for requests, %s", words[0].Text, example)
 	case words[0].Name != "" || !slices.Contains(effects, r.Effect):
 		return r, fmt.Errorf("%q is not an effect; begin a rule with one of %s, %s", words[0].Text, list(effects), example)
 	case len(words) < 2 || !words[1].Is("before") && !words[1].Is("after"):
