@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,7 +10,7 @@ import (
 	"apus/conformance/suite"
 )
 
-// caseSet holds the cases of an API, and those of them that the flags offer to --match.
+// caseSet holds the cases of an API, and those of them that --apus and --races enable.
 type caseSet struct{ known, offered []suite.Case }
 
 // check returns an error for a mistake in the options that would otherwise show late, or never.
@@ -19,6 +20,9 @@ func (o options) check(cases caseSet) error {
 	}
 	if o.timeout <= 0 {
 		return fmt.Errorf("--timeout is %v; give a positive duration, such as 10s", o.timeout)
+	}
+	if o.known != "" && o.writeKnown != "" {
+		return errors.New("--known-failures and --write-known-failures exclude each other; give one of them")
 	}
 	if err := o.checkFiles(); err != nil {
 		return err
@@ -53,6 +57,9 @@ func (o options) checkFiles() error {
 // checkSelection checks that each glob of --match selects a case, so that a typing error drops none unnoticed.
 func (o options) checkSelection(cases caseSet) error {
 	for glob := range strings.SplitSeq(o.match, ",") {
+		if glob == "" && o.match != "" {
+			return fmt.Errorf("--match is %q; remove the comma that has no glob beside it", o.match)
+		}
 		offered, err := suite.Options{Match: glob}.Select(cases.offered)
 		if err != nil {
 			return err

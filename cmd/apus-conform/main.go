@@ -154,28 +154,28 @@ func (o options) printCases(cases []suite.Case) error {
 // runner runs the cases of one API.
 type runner func(context.Context, suite.Options) ([]suite.Result, error)
 
-// maxOutages is the number of cases in a row that an outage may block before the run ends.
-const maxOutages = 8
+// maxTimeouts is the number of cases in a row whose set-up may time out before the run ends. The rest would take hours.
+const maxTimeouts = 8
 
-var errOutage = fmt.Errorf("the run has ended because the set-ups of %d cases in a row got a server error or no response; "+
-	"repair the server", maxOutages)
+var errHangs = fmt.Errorf("the run has ended because the set-ups of %d cases in a row have timed out; "+
+	"repair the server, or omit those cases with --exclude", maxTimeouts)
 
-// runWithProgress runs the cases until the server seems to be down.
+// runWithProgress runs the cases until the server seems to hang.
 func (o options) runWithProgress(ctx context.Context, run runner) ([]suite.Result, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	showsProgress, done, outages := !o.quiet && terminal.Is(os.Stderr), 0, 0
+	showsProgress, done, timeouts := !o.quiet && terminal.Is(os.Stderr), 0, 0
 	results, err := run(ctx, suite.Options{Match: o.match, Exclude: o.exclude, Jobs: o.jobs, Done: func(r suite.Result) {
 		if done++; showsProgress {
 			fmt.Fprintf(os.Stderr, "\r%4d  %-60.60s", done, r.ID)
 		}
-		if r.Incomplete {
-			outages++
+		if r.Incomplete && r.Took >= o.timeout {
+			timeouts++
 		} else if r.Verdict != suite.Skipped {
-			outages = 0
+			timeouts = 0
 		}
-		if outages == maxOutages {
-			cancel(errOutage)
+		if timeouts == maxTimeouts {
+			cancel(errHangs)
 		}
 	}})
 	if showsProgress {
@@ -231,9 +231,6 @@ func (o options) readKnown(all []suite.Case) (report.Known, error) {
 	if name == "" {
 		return nil, nil
 	}
-	if o.known != "" && o.writeKnown != "" {
-		return nil, errors.New("--known-failures and --write-known-failures exclude each other; give one of them")
-	}
 	text, err := readText(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && o.writeKnown != "":
@@ -271,7 +268,7 @@ func outageError(results []suite.Result) error {
 		"repair the server, or omit the case with --exclude", results[i].ID)
 }
 
-// untestedError returns an error if no case has reached its subject.
+// untestedError returns an error if no case has passed or failed.
 func untestedError(results []suite.Result) error {
 	isDecided := func(r suite.Result) bool { return r.Verdict == suite.Passed || r.Verdict == suite.Failed }
 	if slices.ContainsFunc(results, isDecided) {

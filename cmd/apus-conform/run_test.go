@@ -14,6 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// hangs is the status of a store that never responds to a PUT.
+const hangs = 0
+
 // refusingStore lists the buckets of test:tester, and responds to all else with a status. It has a web page at /info.
 func refusingStore(t *testing.T, status int) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -23,7 +26,10 @@ func refusingStore(t *testing.T, status int) string {
 		case !strings.Contains(r.Header.Get("Authorization"), "test:tester/"):
 			w.WriteHeader(http.StatusForbidden)
 			_, _ = io.WriteString(w, "<Error><Code>SignatureDoesNotMatch</Code></Error>")
-		case r.URL.Path != "/":
+		case status == hangs && r.Method == http.MethodPut:
+			_, _ = io.Copy(io.Discard, r.Body) // only then does the server notice that its client has left
+			<-r.Context().Done()
+		case status != hangs && r.URL.Path != "/":
 			w.WriteHeader(status)
 		}
 	}))
@@ -63,8 +69,7 @@ func TestRunsThatProveNothingDoNotPass(t *testing.T) {
 	}
 }
 
-func TestRunEndsDuringAnOutage(t *testing.T) {
-	store := refusingStore(t, http.StatusServiceUnavailable)
-	_, err := execute(t, "s3 --jobs 1 --match copy* --endpoint "+store)
-	assert.ErrorIs(t, err, errOutage)
+func TestRunEndsIfTheServerHangs(t *testing.T) {
+	_, err := execute(t, "s3 --jobs 8 --timeout 2s --match copy* --endpoint "+refusingStore(t, hangs))
+	assert.ErrorIs(t, err, errHangs)
 }

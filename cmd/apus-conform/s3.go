@@ -29,7 +29,7 @@ func s3Command(code *int) *cobra.Command {
 			"A case is unsupported if the endpoint returns NotImplemented, blocked if its set-up fails, and skipped if it\n" +
 			"needs a user or a destination that was not given. Such a case neither passes nor fails; see --strict.\n" +
 			"If a set-up gets a server error or no response, the run is incomplete, and its exit code is 2.\n" +
-			"So it is if no case passes or fails.\n\n" +
+			"The exit code is also 2 if no case passes or fails.\n\n" +
 			exitCodes,
 		Example: "  apus-conform s3 --endpoint http://127.0.0.1:8080 --user test:tester --key testing\n" +
 			"  apus-conform s3 --endpoint … --user2 test2:tester2 --key2 testing2 --match 'upload-*,part-*' --junit report.xml\n" +

@@ -226,7 +226,6 @@ func (t *tester) prepare(ctx context.Context, scratch *gotest.Scratch) (gotest.C
 	t.runner = &gotest.Runner{Scratch: scratch, Environ: userEnviron(), Goroot: goroot, Flags: t.testFlags(), Args: t.args, Limit: t.limit}
 	compiled := 0
 	state := func() string {
-		return
 		return fmt.Sprintf("compiling the simulator and the tests, which takes minutes the first time; packages done: %d of %d",
 			compiled, len(packages))
 	}

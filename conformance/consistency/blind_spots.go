@@ -93,7 +93,8 @@ func (r *Report) blindSpots(timedOut bool) (reasons []string) {
 	decisive := r.countDecisiveReads()
 	add(decisive < minResults, "only %d reads could have shown a lost write, because indefinite writes excuse the others; %s",
 		decisive, moreResults)
-	add(r.stoppedWriting(), "no PUT succeeded in the second half of the workload; the store has not recovered")
+	add(r.stoppedWriting(), "no PUT succeeded in the second half of the workload; "+
+		"either the store has not recovered, or --duration is too short for the faults")
 	add(!slices.ContainsFunc(r.Operations, func(op Op) bool { return op.Final }), "nothing was read after the workload")
 	if unread := r.unansweredFinalReads(); len(unread) > 0 {
 		add(true, "%d of the reads after the workload had no result at any endpoint, such as %s; "+
@@ -110,7 +111,7 @@ func (r *Report) stoppedWriting() bool {
 	first, last, lastPut := time.Duration(math.MaxInt64), time.Duration(0), time.Duration(-1)
 	for _, op := range r.Operations {
 		if !op.Final {
-			first, last = min(first, op.Call), max(last, op.Call)
+			first, last = min(first, op.Call), max(last, op.Return)
 		}
 		if op.Request.Kind == spec.Put && op.Response.Outcome == spec.OK {
 			lastPut = max(lastPut, op.Return)

@@ -171,6 +171,7 @@ var illegal = map[string]string{
 	"no version created":          "set Enabled; put a",
 	"version without setting":     "put a > id=1",
 	"lost marker":                 "set Enabled; put a > id=1; delete > id=2; delete > id=3; versions > 2: 1:a",
+	"deleted marker returns":      "set Enabled; put a > id=1; delete > id=2; delete id=2; delete > ?; versions > 2: 1:a",
 	"ID used twice":               "set Enabled; put a > id=1; put b > id=1",
 	"lost version":                "set Enabled; put a > id=1; put b > id=2; get id=1 > 404",
 	"order of versions":           "set Enabled; put a > id=1; put b > id=2; versions > 1:a 2:b",

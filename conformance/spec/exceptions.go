@@ -12,7 +12,8 @@ const (
 	// ListingsApart lets a write reach the object and each kind of listing at different moments. An indefinite write may
 	// reach only some of them. A listing may lose a null version before it gains the one that replaces it.
 	ListingsApart Exception = "listings-apart"
-	// VersioningApart lets each write use either versioning state while the state changes. An indefinite change never ends.
+	// VersioningApart lets each write use either versioning state while the state changes.
+	// After an indefinite change, either state may apply for the rest of the history.
 	VersioningApart Exception = "versioning-apart"
 	// UploadsApart lets a completion check the parts, close the upload and store the object at different moments. An indefinite
 	// one may do only some of that. The parts of a completed upload may still be listed.

@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // step is an operation as one search sees it. An exception may have changed its request and its response.
@@ -138,8 +139,16 @@ func (r Request) mayRepeat() bool { return r.Kind == Complete || r.Kind == Delet
 func markLearnedIDs(steps []step) {
 	type id struct{ key, version, upload string }
 	returned, learned := map[id]bool{}, map[id]Entry{}
+	firstDoubt := map[string]time.Duration{} // by key, the earliest call of an indefinite deletion
 	for _, s := range steps {
-		if s.MayHaveWritten() && s.Request.VersionID == "" && !s.Request.mayRepeat() {
+		if at, ok := firstDoubt[s.Request.Key]; s.Request.Kind == Delete && s.Response.Outcome == Indefinite && (!ok || s.Call < at) {
+			firstDoubt[s.Request.Key] = s.Call
+		}
+	}
+	for _, s := range steps {
+		at, inDoubt := firstDoubt[s.Request.Key]
+		mayBeUnnamed := s.Request.Kind == Complete || s.Request.Kind == Delete && inDoubt && at <= s.Return
+		if s.MayHaveWritten() && s.Request.VersionID == "" && !mayBeUnnamed {
 			returned[id{s.Request.Key, s.Response.VersionID, s.Response.UploadID}] = true
 		}
 	}

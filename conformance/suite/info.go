@@ -11,8 +11,8 @@ import (
 	"apus/conformance/target"
 )
 
-// ErrNoInfo means that something else than Swift's document is at /info. ReadInfo returns the header with it.
-var ErrNoInfo = errors.New("the response is not a JSON object")
+// ErrNoInfo means that GET /info has returned 200 with a body that is not a JSON object. ReadInfo returns the header with it.
+var ErrNoInfo = errors.New("the response is not JSON")
 
 // ReadInfo returns the decoded body and the headers of GET /info. An endpoint without /info is
 // treated as having no optional features.

@@ -39,7 +39,7 @@ const account, ownerName, ownerKey = "test2", "test2:tester2", "testing2"
 const (
 	// revocationTime is how long a change of a user may take to reach every proxy.
 	revocationTime = 10 * time.Second
-	// maxRunTime is when the administrator gives up on the command.
+	// maxRunTime is the timeout of one run of the command.
 	maxRunTime = 10 * time.Minute
 	// OutageGrace is how long a proxy that cannot read a user may use what it has read earlier. This time must pass between
 	// the Settle that ends a series of attempts and the next fault.

@@ -95,7 +95,7 @@ func excusing(buckets []*bucket, v check.Violation) *bucket {
 		var excused bool
 		switch {
 		case v.Property == "healed objects" && v.Kind == "expired":
-			excused = slices.ContainsFunc(b.keysWithoutQueueRow(), names)
+			excused = slices.ContainsFunc(b.unqueued, names)
 		case v.Property == "healed shards" && v.Kind == "usage": // it follows from a missing row, which is reported first
 			excused = b.excused && b.owns(v.Path)
 		case v.Property == "healed rows" && !slices.Contains([]string{"policy", "orphan", "tombstone", "usage", "hash"}, v.Kind):

@@ -155,7 +155,8 @@ func (e *exchange) noteFailedWrite(rec *reference.Record, killed bool) {
 	if unlisted && rec.Setting == "" && rec.Kind != reference.CreateBucket {
 		b.failedOnMajority = append(b.failedOnMajority, rec.Key)
 	}
-	if rec.ExpiresAfter > 0 && rec.Kind != reference.Post && coded {
+	missesQueue := coded && rec.Kind != reference.Post || b.run.losesUnlisted()
+	if rec.ExpiresAfter > 0 && missesQueue {
 		b.unqueued = append(b.unqueued, rec.Key)
 	}
 }

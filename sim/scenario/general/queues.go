@@ -24,7 +24,7 @@ func (r *run) unqueued(seen *check.Seen) []check.Violation {
 		p, err := swift.ParsePath(rec.Metadata["name"])
 		hasKey := func(key string) bool { return strings.Contains(p.Object, key) }
 		excused := func(b *bucket) bool {
-			return b.owns(p.Container) && slices.ContainsFunc(b.keysWithoutQueueRow(), hasKey)
+			return b.owns(p.Container) && slices.ContainsFunc(slices.Concat(b.unqueued, b.failedOnMajority), hasKey)
 		}
 		if err == nil && !slices.Contains(paths, p) && !slices.ContainsFunc(r.buckets, excused) {
 			paths = append(paths, p)
@@ -35,9 +35,6 @@ func (r *run) unqueued(seen *check.Seen) []check.Violation {
 	}
 	return check.Unqueued(paths, seen.Records, seen.Rows, r.cluster.Hasher())
 }
-
-// keysWithoutQueueRow returns the keys of the failed writes whose expiry time may never reach the expirer's queue.
-func (b *bucket) keysWithoutQueueRow() []string { return slices.Concat(b.unqueued, b.failedOnMajority) }
 
 // queueRow is a row of the expirer's queue.
 type queueRow struct {
