@@ -31,7 +31,7 @@ const defaultSeedsPerBug = 500
 func plantedBugsCommand(known registry) *cobra.Command {
 	var match []string
 	var list bool
-	var seeds uint64
+	var first, seeds uint64
 	var jobs int
 	var limit, stopAfter time.Duration
 	var out, only, file string
@@ -56,7 +56,8 @@ Run this command in the root of the source tree.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l := &bugSuite{
 				out: cmd.OutOrStdout(), progress: cmd.ErrOrStderr(), dir: out,
-				match: match, seeds: seeds, jobs: jobs, limit: limit, stopAfter: stopAfter, registry: known, scenario: only, file: file, options: opts.values,
+				match: match, skipped: max(first, 1) - 1, seeds: seeds, jobs: jobs, limit: limit, stopAfter: stopAfter,
+				registry: known, scenario: only, file: file, options: opts.values,
 			}
 			if stopAfter < 0 {
 				return errors.New("--stop-after must be positive, for example 2m")
@@ -73,6 +74,7 @@ Run this command in the root of the source tree.`,
 	cmd.Flags().VarP(&opts, "option", "o", "option of --scenario, name=value or name=@file; may be repeated")
 	cmd.Flags().StringVar(&file, "bugs", "", "JSON file of bugs to search for instead of the planted ones; needs --scenario")
 	cmd.Flags().BoolVar(&list, "list", false, "list the planted bugs and exit")
+	cmd.Flags().Uint64Var(&first, "first", 1, "the first seed, to go on with a search that has missed some bugs")
 	cmd.Flags().Uint64Var(&seeds, "seeds", defaultSeedsPerBug, "maximum number of seeds per bug")
 	cmd.Flags().DurationVar(&stopAfter, "stop-after", 0, "start no new seeds for a bug after this wall-clock time, for example 2m")
 	cmd.Flags().IntVarP(&jobs, "jobs", "j", runtime.NumCPU(), "number of parallel workers")
@@ -105,6 +107,7 @@ type bugSuite struct {
 	out, progress io.Writer
 	dir           string
 	match         []string
+	skipped       uint64 // the seeds before the first
 	seeds         uint64
 	jobs          int
 	limit         time.Duration
@@ -356,17 +359,17 @@ func (h *bugSearch) baseline(ctx context.Context, job engine.Job) (engine.Result
 func (h *bugSearch) jobs(ctx context.Context) iter.Seq[engine.Job] {
 	begun := time.Now()
 	return func(yield func(engine.Job) bool) {
-		for seed := uint64(1); h.l.permits(seed, begun) && ctx.Err() == nil; seed++ {
-			if !yield(engine.Job{Scenario: h.m.Scenario, Seed: seed, Options: h.m.Options}) {
+		for n := uint64(1); h.l.permits(n, begun) && ctx.Err() == nil; n++ {
+			if !yield(engine.Job{Scenario: h.m.Scenario, Seed: h.l.skipped + n, Options: h.m.Options}) {
 				return
 			}
 		}
 	}
 }
 
-// permits reports whether a search that began at a time may go on with a seed.
-func (l *bugSuite) permits(seed uint64, begun time.Time) bool {
-	return seed <= l.seeds && (l.stopAfter <= 0 || time.Since(begun) < l.stopAfter)
+// permits reports whether a search that began at a time may go on with its n-th seed.
+func (l *bugSuite) permits(n uint64, begun time.Time) bool {
+	return n <= l.seeds && (l.stopAfter <= 0 || time.Since(begun) < l.stopAfter)
 }
 
 // printResult prints the outcome of the search.

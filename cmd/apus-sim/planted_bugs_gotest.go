@@ -89,7 +89,7 @@ func (h *bugSearch) runTest(ctx context.Context, binary string, number uint32) (
 	only := "^" + strings.ReplaceAll(h.m.Test, "/", "$/^") + "$"
 	cmd := exec.CommandContext(ctx, binary, "-test.run", only, "-test.timeout", h.l.limit.String(), argument.On(number))
 	cmd.Dir = h.m.Package
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d-%[2]d", harness.SeedsVariable, h.seeds))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d-%[2]d", harness.SeedsVariable, h.l.skipped+h.seeds))
 	out, err := cmd.CombinedOutput()
 	if ctx.Err() != nil || err != nil && !errors.As(err, new(*exec.ExitError)) {
 		return nil, errors.Join(ctx.Err(), err)
@@ -98,7 +98,7 @@ func (h *bugSearch) runTest(ctx context.Context, binary string, number uint32) (
 		return nil, fmt.Errorf("%s has no test %s", h.m.Package, h.m.Test)
 	}
 	r := parseTestOutput(string(out), err != nil)
-	r.Scenario, r.Seed = h.m.Test, h.seeds
+	r.Scenario, r.Seed = h.m.Test, h.l.skipped+h.seeds
 	return r, nil
 }
 

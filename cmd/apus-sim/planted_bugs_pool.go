@@ -35,7 +35,7 @@ func (l *bugSuite) searchPooled(ctx context.Context, mutants []mutant.Mutant) (f
 	group.SetLimit(max(1, l.jobs))
 	var tried uint64
 	for ; l.permits(tried+1, begun) && len(pool.Remaining()) > 0 && ctx.Err() == nil; tried++ {
-		seed := tried + 1
+		seed := l.skipped + tried + 1
 		group.Go(func() (err error) {
 			l.display.show(fmt.Sprintf("planted-bugs: seed %d, %d bugs remain", seed, len(pool.Remaining())))
 			var last engine.Result
@@ -54,7 +54,7 @@ func (l *bugSuite) searchPooled(ctx context.Context, mutants []mutant.Mutant) (f
 				return out
 			}, func(bug uint32) {
 				h := searches[bug]
-				h.caught, h.seeds = &last, seed
+				h.caught, h.seeds = &last, seed-l.skipped
 				l.display.suspend(h.printResult)
 				err = saveArtifacts(filepath.Join(l.dir, h.m.Name), "", &last)
 				h.caught = nil // megabytes
