@@ -8,8 +8,8 @@
 //
 // # Violations
 //
-//   - apply/granted: A key, or a client without one, can list a bucket although no mixture of the files allows that.
-//   - apply/revoked: It cannot, although every mixture allows that.
+//   - apply/granted: A key works, or a client can list a bucket, although no mixture of the files allows that.
+//   - apply/revoked: A client cannot list a bucket, although every mixture allows that.
 //   - apply/refused: The command fails in a healthy cluster.
 //   - apply/differs: After the command has succeeded in a healthy cluster, a bucket lacks a setting of the file or its object,
 //     or a second plan has changes.
@@ -98,6 +98,27 @@ func (w *Workload) Attempt(ctx context.Context) {
 	}
 	time.Sleep(revocationTime)
 	w.probe(ctx, rng, false)
+}
+
+// Crawl applies a new file to a healthy cluster, in runs that are each killed after a few changes. The users thus see most of
+// the states in between. It must follow Start or Settle.
+func (w *Workload) Crawl(ctx context.Context) {
+	const maxRuns = 20
+	w.attempts++
+	name := fmt.Sprint("apply, attempt ", w.attempts, ", in small steps")
+	if !w.world.Part(name) {
+		return
+	}
+	rng := w.world.Stream(name)
+	w.addFile(rng)
+	for range maxRuns {
+		if _, err := w.run(ctx, faults{rng: rng, kills: true, killsEarly: true}); err == nil {
+			break
+		}
+		time.Sleep(revocationTime)
+		w.probe(ctx, rng, true)
+	}
+	w.Settle(ctx)
 }
 
 // Settle applies the last file to a healthy cluster whose replicas agree, and checks that the store matches it.

@@ -9,6 +9,8 @@ import (
 
 	"apus/conformance/s3"
 	"apus/conformance/target"
+	"apus/impl/client/iamclient"
+	"apus/impl/s3/iamapi"
 )
 
 // client is a user with one of its keys. The zero value is an anonymous client.
@@ -59,6 +61,10 @@ func (w *Workload) send(ctx context.Context, rng *rand.Rand, c client, method, p
 func (w *Workload) probe(ctx context.Context, rng *rand.Rand, healthy bool) {
 	for _, c := range allClients() {
 		least, most := mixtures(w.files, c)
+		if c.user != "" && !most.enables(c) && w.isAccepted(ctx, rng, c) {
+			w.violate("granted", "%v works, which none of the last %d files enables", c, len(w.files))
+			return
+		}
 		for _, bucket := range buckets {
 			status, body := w.send(ctx, rng, c, http.MethodGet, "/"+bucket)
 			isListed, isRefused := status/100 == 2, status == http.StatusUnauthorized || status == http.StatusForbidden
@@ -75,6 +81,18 @@ func (w *Workload) probe(ctx context.Context, rng *rand.Rand, healthy bool) {
 			return
 		}
 	}
+}
+
+// isAccepted reports whether a key works, whatever its rights.
+func (w *Workload) isAccepted(ctx context.Context, rng *rand.Rand, c client) bool {
+	w.Requests++
+	w.Checks++
+	iam := iamclient.Client{
+		Endpoint: "http://" + pick(rng, w.site.Proxies...), HTTP: w.site.HTTP, Clock: w.site.Clock,
+		Credentials: iamapi.Credentials{AccessKeyID: c.key, SecretAccessKey: c.secret},
+	}
+	_, err := iam.Call(ctx, "GetCallerIdentity")
+	return err == nil
 }
 
 // checkBuckets compares the buckets with the only file. The first call stores an object in each.

@@ -15,7 +15,8 @@ type faults struct {
 	rng *rand.Rand
 	// oneIn says how many requests fail, half of them after they have taken effect. It is 0 if none does.
 	oneIn int
-	kills bool
+	// kills reports that the command may be killed, and killsEarly that it is after at most three requests.
+	kills, killsEarly bool
 }
 
 func drawFaults(rng *rand.Rand) faults {
@@ -58,6 +59,9 @@ func (p *process) beginChanges(n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.changing, p.lifetime = true, p.rng.IntN(2*n+1) // a change can take several requests
+	if p.killsEarly {
+		p.lifetime = 1 + p.rng.IntN(3)
+	}
 }
 
 // next draws the proxy and the fate of a request.

@@ -49,6 +49,15 @@ func (r *run) settleApply(ctx context.Context, after time.Duration) {
 	}
 }
 
+// crawlApply applies a few files in small steps, while the cluster is healthy.
+func (r *run) crawlApply(ctx context.Context) {
+	for range 3 {
+		if !r.failed() {
+			r.apply.Crawl(ctx)
+		}
+	}
+}
+
 func (r *run) reportApply() {
 	if r.apply != nil {
 		r.report.Requests += r.apply.Requests

@@ -102,6 +102,7 @@ func (r *run) runContinuousCase(ctx context.Context, name string) error {
 	time.Sleep(cacheTime)
 	clients.finish(ctx)
 	if r.settleApply(ctx, 0); r.apply != nil {
+		r.crawlApply(ctx)
 		time.Sleep(apply.OutageGrace)
 	}
 	r.checkIdleConnections()
