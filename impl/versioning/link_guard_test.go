@@ -36,3 +36,31 @@ func TestLinkIsGuardedDespiteStaleSettings(t *testing.T) {
 		}
 	}
 }
+
+// A replica that has missed the deletion of a key's last version still has its link.
+func TestStaleLinkWithoutVersioningSettings(t *testing.T) {
+	for containerStatus, want := range map[int]int{
+		http.StatusNoContent: http.StatusServiceUnavailable, // the settings may be stale, and there may be older versions
+		http.StatusNotFound:  http.StatusNotFound,
+	} {
+		clock, stale := filtertest.NewClock(1_000_000_000), false
+		w := &fixture{Store: archivetest.New(clock, "c"), t: t}
+		w.build(clock, web.HandlerFunc(func(ctx context.Context, req *web.Request) *web.Response {
+			switch {
+			case stale && strings.HasSuffix(req.Path, "/c"):
+				return web.NewResponse(containerStatus)
+			case stale && strings.Contains(req.Path, "versions"):
+				return web.NewResponse(http.StatusNotFound)
+			}
+			return w.Store.Serve(ctx, req)
+		}))
+		w.do(201, "POST", "c", "", "X-Versions-Enabled", "true")
+		w.write("PUT", "c/o", "content")
+		stale = true
+		req := request("GET", "c/o", "")
+		req.Meta.S3Versioning = true
+		if got := filtertest.Do(w.h, req); got.Status != want {
+			t.Errorf("with a container that responds with %d: got %d, want %d", containerStatus, got.Status, want)
+		}
+	}
+}

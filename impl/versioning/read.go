@@ -14,7 +14,9 @@ import (
 
 // serveUnversioned passes on a request for a container whose settings show no versioning. Those settings may come from
 // a stale replica. So if the response turns out to come from a version or from its link, it still gets the version ID.
-func (f *Filter) serveUnversioned(ctx context.Context, req *web.Request, version string, path swift.Path) *web.Response {
+func (f *Filter) serveUnversioned(
+	ctx context.Context, req *web.Request, version string, path swift.Path, bucket *info.ContainerInfo,
+) *web.Response {
 	resp := f.next.Serve(ctx, req)
 	location, target := resp.Header.Get("Content-Location"), resp.Header.Get(linkmeta.TargetHeader)
 	if location == "" && target == "" {
@@ -27,7 +29,8 @@ func (f *Filter) serveUnversioned(ctx context.Context, req *web.Request, version
 	if !isVersion && !isLink {
 		return resp
 	}
-	if resp.Status == http.StatusNotFound && o.s3() { // an older version may take its place; see readCurrent
+	// An older version may take the place of a missing one; see readCurrent. A deleted bucket has none.
+	if resp.Status == http.StatusNotFound && o.s3() && bucket.Status != http.StatusNotFound {
 		resp.Discard()
 		return web.NewResponse(http.StatusServiceUnavailable)
 	}

@@ -140,7 +140,7 @@ func enabled(bucket *info.ContainerInfo) bool {
 func (f *Filter) serveKey(ctx context.Context, client *web.Request, version string, path swift.Path, bucket *info.ContainerInfo) *web.Response {
 	id := client.Query().Get("version-id")
 	if id == "" && bucket.VersionsContainer() == "" && !IsRewrite(client) {
-		return f.serveUnversioned(ctx, client, version, path)
+		return f.serveUnversioned(ctx, client, version, path, bucket)
 	}
 	o := f.newRequest(client, version, path, bucket)
 	if denial := o.authorize(ctx, id); denial != nil {
