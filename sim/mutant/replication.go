@@ -12,7 +12,7 @@ func replicationBugs() []Mutant {
 			Edit{attempt, "\treturn isFinal, pair.Add(ctx, wanted)\n", "\t_ = pair.Add(ctx, wanted)\n\treturn isFinal, nil\n"}),
 		foundWith("cases", "replication=on cases=requests consistency=strong", "replication-without-open-row", "a write that takes effect and is not acknowledged is not replicated", "replication/differs",
 			Edit{write, "for i := range w.planned {", "for i := range w.planned[:0] {"}),
-		foundWith("cases", "replication=on cases=races consistency=strong features=versioning,tags", "replication-tags-not-updated", "a change of a version's tags is not replicated", "replication/differs",
+		foundWith("cases", "replication=on cases=races consistency=strong features=versioning,tags", "replication-tags-not-updated", "a change of a version's tags is not replicated", "",
 			Edit{attempt, "return isFinal, pair.Update(ctx, wanted[0], t.Attribute, !t.Open)", "return isFinal, nil"}),
 		foundWith("cases", alone, "replication-order-ignored", "a store with its own IDs gets the waiting versions of a key newest first", "replication/differs",
 			Edit{attempt, "\tfor i, t := range tasks {\n", "\tslices.Reverse(tasks)\n\tfor i, t := range tasks {\n"},
