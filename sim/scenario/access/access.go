@@ -17,7 +17,7 @@
 //   - access/changed-later: A daemon changed something for which no expiry was scheduled.
 //   - access/administration: A request of the observer or of an administrator failed, which ends the case.
 //
-// During a quarter of the requests, some reads of the proxy fail (faults.go). Such a request is exempt from
+// Most requests that are refused are sent again while some reads of the proxy fail (faults.go). Such a request is exempt from
 // access/not-served, and from no other check.
 //
 // There are no concurrent requests. Other accounts, Keystone, valid requests of container sync,

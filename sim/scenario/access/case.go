@@ -47,7 +47,9 @@ func (r *run) runCase(ctx context.Context, number int) {
 			c.setPolicy(ctx, c.user, c.drawPolicyWithout(pick(c.rng, q.needs...)))
 		}
 		c.distort(q)
-		c.try(ctx, step, q)
+		if c.try(ctx, q, nil).refused() {
+			c.repeatWithFault(ctx, step, q)
+		}
 	}
 	if c.letTimePass(ctx); c.err != nil {
 		c.reportCase("administration", "", c.err.Error(), []string{fmt.Sprint("proxy: ", c.deployment)})
@@ -74,8 +76,8 @@ func (c *testCase) observe(ctx context.Context) {
 	}
 }
 
-// try sends a request and checks it.
-func (c *testCase) try(ctx context.Context, step string, q *request) {
+// try sends a request and checks it. f may be nil.
+func (c *testCase) try(ctx context.Context, q *request, f *fault) response {
 	if q.query.Has("async") { // what earlier requests have left to the expirer is no effect of this one
 		c.runExpirer(ctx)
 		c.checkDaemons(ctx)
@@ -84,7 +86,7 @@ func (c *testCase) try(ctx context.Context, step string, q *request) {
 		q.who.privateWrites = append(q.who.privateWrites, q.text())
 	}
 	e := evaluator{c.deployment, c.view, q}
-	endFault := c.beginFault(step)
+	endFault := c.beginFault(f)
 	resp := c.send(ctx, q)
 	resp.disturbed = endFault()
 	c.note("%v sends %v: %v", q.who, q, resp)
@@ -96,6 +98,7 @@ func (c *testCase) try(ctx context.Context, step string, q *request) {
 	if c.observe(ctx); c.err == nil {
 		c.check(e, resp)
 	}
+	return resp
 }
 
 func (c *testCase) runExpirer(ctx context.Context) {

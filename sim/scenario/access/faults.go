@@ -1,6 +1,7 @@
 package access
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -89,14 +90,21 @@ func (in *injector) set(f *fault) (hits int) {
 	return hits
 }
 
-// beginFault gives one request in four a fault. It returns a function that ends it, and reports whether it has hit a read.
-func (c *testCase) beginFault(step string) (end func() bool) {
+// repeatWithFault may send a request again that the proxy has refused. A read that fails must not change that decision.
+func (c *testCase) repeatWithFault(ctx context.Context, step string, q *request) {
 	rng := c.world.Stream(step + ", fault")
 	f := &fault{
-		subject: pick(rng, anything, ofAccounts, ofContainers, ofContainers, ofObjects, ofObjects, ofIAMsRecords),
-		skip:    pick(rng, 0, 0, 1, 1, 2, 3), lasts: oneIn(rng, 2),
+		subject: pick(rng, anything, ofAccounts, ofContainers, ofContainers, ofContainers, ofObjects, ofObjects, ofIAMsRecords),
+		skip:    pick(rng, 0, 0, 1, 1, 2), lasts: !oneIn(rng, 4),
 	}
-	if !oneIn(rng, 4) || !c.world.Part(fmt.Sprintf("%s: %v", step, f)) {
+	if !oneIn(rng, 4) && c.err == nil && c.world.Part(fmt.Sprintf("%s: again, and %v", step, f)) {
+		c.try(ctx, q, f)
+	}
+}
+
+// beginFault begins a fault, unless that is nil. It returns a function that ends it, and reports whether it has hit a read.
+func (c *testCase) beginFault(f *fault) (end func() bool) {
+	if f == nil {
 		return func() bool { return false }
 	}
 	time.Sleep(cacheTime)

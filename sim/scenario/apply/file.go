@@ -66,17 +66,12 @@ func allFacts() []fact {
 }
 
 // drawFile returns a file that keeps about half of the decisions of the last one, which may be the zero value.
-// Most users and keys work, and most have few rights, so that a single fact often decides about a request.
 func drawFile(rng *rand.Rand, last file) file {
 	f := file{facts: map[fact]bool{}, number: last.number + 1}
 	maps.Copy(f.facts, last.facts)
 	for _, fact := range allFacts() {
-		chance := 0.3
-		if fact.verb == exists || fact.verb == isEnabled || fact.verb == hasSettings {
-			chance = 0.7
-		}
 		if last.facts == nil || rng.IntN(2) == 0 {
-			f.facts[fact] = rng.Float64() < chance
+			f.facts[fact] = rng.Float64() < fact.chance()
 		}
 	}
 	for _, user := range users {
@@ -87,6 +82,19 @@ func drawFile(rng *rand.Rand, last file) file {
 		}
 	}
 	return f
+}
+
+// chance returns how often a file has the fact. Most users work and few rights overlap, so that one fact often decides about a request.
+func (f fact) chance() float64 {
+	switch {
+	case slices.Contains(users, f.subject) && (f.verb == exists || f.verb == isEnabled):
+		return 0.9
+	case f.verb == isPublic:
+		return 0.15
+	case f.verb == hasPolicy, f.verb == mayRead && f.subject != group:
+		return 0.3
+	}
+	return 0.6
 }
 
 // mixtures returns the facts that all of some files have, and those that any has. If only the second of two files enables
