@@ -3,6 +3,7 @@ package spec
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -74,6 +75,7 @@ func parseArgument(op *Op, word string) {
 }
 
 // parseResult takes the entries of a listing of versions as "ID:ETAG", newest first. A delete marker has no ETag.
+// The first entry that does not begin with "~" is the latest.
 func parseResult(op *Op, word string) {
 	got := &op.Response
 	switch name, value, _ := strings.Cut(word, "="); {
@@ -91,7 +93,9 @@ func parseResult(op *Op, word string) {
 		got.Entries = append(got.Entries, Entry{Key: "k", ETag: word})
 	case op.Request.Kind == ListVersions:
 		id, etag, _ := strings.Cut(word, ":")
-		got.Entries = append(got.Entries, Entry{Key: "k", VersionID: id, ETag: etag, Marker: etag == "", Latest: got.Entries == nil})
+		id, isNoncurrent := strings.CutPrefix(id, "~")
+		isLatest := !isNoncurrent && !slices.ContainsFunc(got.Entries, func(e Entry) bool { return e.Latest })
+		got.Entries = append(got.Entries, Entry{Key: "k", VersionID: id, ETag: etag, Marker: etag == "", Latest: isLatest})
 	case op.Request.Kind == ListUploads:
 		got.Entries = append(got.Entries, Entry{Key: "k", UploadID: word})
 	case op.Request.Kind == ListParts:
@@ -174,6 +178,7 @@ var illegal = map[string]string{
 	"deleted marker returns":      "set Enabled; put a > id=1; delete > id=2; delete id=2; delete > ?; versions > 2: 1:a",
 	"ID used twice":               "set Enabled; put a > id=1; put b > id=1",
 	"lost version":                "set Enabled; put a > id=1; put b > id=2; get id=1 > 404",
+	"wrong latest":                "set Enabled; put a > id=1; put b > id=2; versions > ~2:b 1:a",
 	"order of versions":           "set Enabled; put a > id=1; put b > id=2; versions > 1:a 2:b",
 	"version with two IDs":        "set Enabled; put a > ?; get > a id=1; get > a id=2",
 	"too many markers":            "set Enabled; delete > ?; versions > 8: 9:",
@@ -214,6 +219,8 @@ func TestExceptions(t *testing.T) {
 		ListingsByKey: {"list key= at=0-99 > second=b; put a key=first; put b key=second"},
 		ListingsApart: {
 			"put a > ?; get > a; list",
+			"set Enabled; put a > id=1; put b > id=2; versions at=30-99 > 2:b; delete id=2; delete id=1",
+			"set Enabled; put a > id=1; put b > id=2; delete id=2 > ?; versions > ~2:b 1:a",
 			"put a at=0-99; list > a; get > 404",
 			"set Suspended; put b; put a at=20-99; versions; versions > null:a",
 			"set Enabled; put a > id=1; delete id=1 at=20-99; versions; get > a id=1",

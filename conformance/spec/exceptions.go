@@ -1,6 +1,9 @@
 package spec
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Exception is a way in which a store may fall short of the contract.
 type Exception string
@@ -11,6 +14,8 @@ const (
 	ListingsByKey Exception = "listings-by-key"
 	// ListingsApart lets a write reach the object and each kind of listing at different moments. An indefinite write may
 	// reach only some of them. A listing may lose a null version before it gains the one that replaces it.
+	// After an indefinite deletion of a version, a listing may still show that version, and call an older one the latest.
+	// A listing that overlaps several writes may show each version as of a different moment.
 	ListingsApart Exception = "listings-apart"
 	// VersioningApart lets each write use either versioning state while the state changes.
 	// After an indefinite change, either state may apply for the rest of the history.
@@ -79,6 +84,9 @@ func asListed(steps []step, kind Kind) (listed []step) {
 	for _, s := range steps {
 		r := &s.Request
 		if r.Kind == kind {
+			if kind == ListVersions {
+				s.blurVersions(steps)
+			}
 			listed = append(listed, s)
 		}
 		if !s.MayHaveWritten() {
@@ -105,6 +113,43 @@ func asListed(steps []step, kind Kind) (listed []step) {
 		}
 	}
 	return listed
+}
+
+// blurVersions keeps a listing of versions from being checked for what it may have learned at different moments.
+func (s *step) blurVersions(all []step) {
+	var changing []Entry // the versions that acknowledged writes have created or deleted during the listing
+	for _, w := range all {
+		isWrite := slices.Contains(writesThatChange[ListVersions], w.Request.Kind) && w.Response.Outcome == OK
+		if isWrite && overlaps(w.Op, s.Op) {
+			changing = append(changing, Entry{Key: w.Request.Key, VersionID: cmp.Or(w.Request.VersionID, w.Response.VersionID)})
+		}
+	}
+	if len(changing) == 1 { // the search can place the listing before or after that write
+		changing = nil
+	}
+	if changing == nil && !slices.ContainsFunc(all, s.showsHalfDeleted) {
+		return
+	}
+	s.blur = func(entries []Entry) (kept []Entry) {
+		for _, e := range entries {
+			if !slices.Contains(changing, Entry{Key: e.Key, VersionID: e.VersionID}) {
+				e.Latest = false
+				kept = append(kept, e)
+			}
+		}
+		return kept
+	}
+	s.Response.Entries = s.blur(s.Response.Entries)
+}
+
+// showsHalfDeleted reports whether a listing shows as noncurrent a version for which a write is an indefinite deletion.
+// The listing may have learned that an older version is the latest now, but not that this one is gone.
+func (s step) showsHalfDeleted(write step) bool {
+	r := write.Request
+	if r.Kind != Delete || r.VersionID == "" || write.Response.Outcome != Indefinite || !overlaps(write.Op, s.Op) {
+		return false
+	}
+	return slices.ContainsFunc(s.Response.Entries, func(e Entry) bool { return e.Key == r.Key && e.VersionID == r.VersionID && !e.Latest })
 }
 
 // mayReplaceNull reports whether a write may have stored a null version while versioning was suspended.

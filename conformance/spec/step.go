@@ -12,6 +12,8 @@ type step struct {
 	index int // in the history
 	// optional permits the operation to have no effect.
 	optional bool
+	// blur, if not nil, removes from the entries of a listing what is not checked. It has been applied to the response.
+	blur func([]Entry) []Entry
 	// modes, if not nil, holds the versioning states that the operation may find, in place of the bucket's.
 	modes []Versioning
 	// learned holds the IDs in its request and its response that an indefinite write may have created.
@@ -24,6 +26,9 @@ func (s *step) next(before bucket) (states []bucket) {
 		states = append(states, before)
 	}
 	for _, r := range s.results(before) {
+		if s.blur != nil {
+			r.response.Entries = s.blur(r.response.Entries)
+		}
 		if s.Response.Outcome == Indefinite && r.response.Outcome == OK || matches(r.response, s.Response) {
 			states = append(states, r.after)
 		}
