@@ -228,6 +228,8 @@ func TestExceptions(t *testing.T) {
 		UploadsApart: {
 			"create > u; part a upload=u; complete a upload=u at=20-99; abort upload=u; get > 404",
 			"create > u; part a upload=u; complete a upload=u; parts upload=u > a",
+			"create > u; part a upload=u; complete a upload=u > ?; get > a-1; part b upload=u; complete b upload=u",
+			"create > u; part a upload=u; complete c upload=u at=20-99 > gone; part b upload=u; complete a upload=u",
 			"create > u; part a upload=u; complete a upload=u at=20-99; part b upload=u > gone; get > 404",
 			"create > u; part a upload=u; part b upload=u; complete b upload=u > ?; complete a upload=u",
 			"create > u; part a upload=u; complete a upload=u at=20-99; get > a-1; parts upload=u > a",

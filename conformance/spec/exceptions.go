@@ -94,6 +94,7 @@ func asListed(steps []step, kind Kind) (listed []step) {
 		}
 		switch {
 		case kind == ListUploads && r.Kind == Complete:
+			s.mayStayOpen = false
 			*r, s.Response = Request{Kind: Abort, Key: r.Key, UploadID: r.UploadID}, Response{Outcome: s.Response.Outcome}
 		case kind == ListUploads && (r.Kind == CreateUpload || r.Kind == Abort):
 		case kind == ListUploads:
@@ -164,7 +165,7 @@ func (s step) mayReplaceNull() bool {
 func withoutClosingUploads(steps []step) (kept []step) {
 	completions := map[string][]step{} // by upload
 	for _, s := range steps {
-		if s.Request.Kind == Complete && s.MayHaveWritten() {
+		if s.Request.Kind == Complete { // one that is refused in the end has been running too
 			completions[s.Request.UploadID] = append(completions[s.Request.UploadID], s)
 		}
 	}
@@ -174,7 +175,9 @@ func withoutClosingUploads(steps []step) (kept []step) {
 		})
 	}
 	afterCompletion := func(s step) bool {
-		return slices.ContainsFunc(completions[s.Request.UploadID], func(c step) bool { return precedes(c.Op, s.Op) })
+		return slices.ContainsFunc(completions[s.Request.UploadID], func(c step) bool {
+			return c.MayHaveWritten() && precedes(c.Op, s.Op)
+		})
 	}
 	hasUnknownParts := map[string]bool{}
 	for _, s := range steps {
@@ -197,6 +200,7 @@ func withoutClosingUploads(steps []step) (kept []step) {
 		if kind == Abort && duringCompletion(s) { // it may have found the upload closed
 			s.optional = true
 		}
+		s.mayStayOpen = kind == Complete && s.Response.Outcome == Indefinite
 		if unknownParts {
 			s.Request.Parts = nil
 		}

@@ -14,6 +14,8 @@ type step struct {
 	optional bool
 	// blur, if not nil, removes from the entries of a listing what is not checked. It has been applied to the response.
 	blur func([]Entry) []Entry
+	// mayStayOpen permits a completion to store its object, and leave the upload open.
+	mayStayOpen bool
 	// modes, if not nil, holds the versioning states that the operation may find, in place of the bucket's.
 	modes []Versioning
 	// learned holds the IDs in its request and its response that an indefinite write may have created.
@@ -31,6 +33,10 @@ func (s *step) next(before bucket) (states []bucket) {
 		}
 		if s.Response.Outcome == Indefinite && r.response.Outcome == OK || matches(r.response, s.Response) {
 			states = append(states, r.after)
+			if k := r.after.keys[s.Request.Key]; s.mayStayOpen {
+				k.uploads = before.keys[s.Request.Key].uploads
+				states = append(states, r.after.with(s.Request.Key, k))
+			}
 		}
 	}
 	return states
