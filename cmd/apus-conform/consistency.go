@@ -70,7 +70,8 @@ func (o *consistencyOptions) addFlags(f *pflag.FlagSet) {
 	f.Uint64Var(&o.Seed, "seed", o.Seed, "seed for generating the requests and the order of the faults")
 	f.DurationVar(&o.Duration, "duration", o.Duration, "duration of the workload")
 	f.DurationVar(&o.Timeout, "timeout", o.Timeout, "time limit of one request")
-	f.StringArrayVar(&o.faults, "fault", nil, "shell command that begins a fault and returns within a minute; may be repeated, each with its --heal")
+	f.StringArrayVar(&o.faults, "fault", nil,
+		"shell command that begins a fault and returns within a minute; may be repeated, each with its --heal")
 	f.StringArrayVar(&o.heals, "heal", nil, "shell command that ends the corresponding --fault")
 	f.StringArrayVar(&o.docker, "docker", nil, "Docker container to inject faults into; repeat it for more containers")
 	f.StringSliceVar(&o.dockerFaults, "docker-faults", consistency.DockerFaultKinds, "faults for each Docker container")

@@ -73,7 +73,8 @@ func (r *Report) blindSpots(timedOut bool) (reasons []string) {
 		}
 	}
 	add(r.Unfinished > 0 && timedOut, "the check has timed out; raise --check-timeout")
-	add(r.Unfinished > 0 && !timedOut, "%d of %d searches had too many orders to try; lower --clients, or raise --keys, which can be up to 100",
+	add(r.Unfinished > 0 && !timedOut,
+		"%d of %d searches had too many orders to try; lower --clients, or raise --keys, which can be up to 100",
 		r.Unfinished, len(r.searches))
 	for _, p := range purposes {
 		if !(&Options{Features: r.Features}).has(p.feature) {

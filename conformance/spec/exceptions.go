@@ -143,14 +143,15 @@ func (s *step) blurVersions(all []step) {
 	s.Response.Entries = s.blur(s.Response.Entries)
 }
 
-// showsHalfDeleted reports whether a listing shows as noncurrent a version for which a write is an indefinite deletion.
+// showsHalfDeleted reports whether a write is an indefinite deletion of a version that the listing shows as noncurrent.
 // The listing may have learned that an older version is the latest now, but not that this one is gone.
 func (s step) showsHalfDeleted(write step) bool {
 	r := write.Request
 	if r.Kind != Delete || r.VersionID == "" || write.Response.Outcome != Indefinite || !overlaps(write.Op, s.Op) {
 		return false
 	}
-	return slices.ContainsFunc(s.Response.Entries, func(e Entry) bool { return e.Key == r.Key && e.VersionID == r.VersionID && !e.Latest })
+	isNoncurrent := func(e Entry) bool { return e.Key == r.Key && e.VersionID == r.VersionID && !e.Latest }
+	return slices.ContainsFunc(s.Response.Entries, isNoncurrent)
 }
 
 // mayReplaceNull reports whether a write may have stored a null version while versioning was suspended.

@@ -84,7 +84,8 @@ func drawFile(rng *rand.Rand, last file) file {
 	return f
 }
 
-// chance returns how often a file has the fact. Most users work and few rights overlap, so that one fact often decides about a request.
+// chance returns how often a file has the fact. Most users work and few rights overlap,
+// so that one fact often decides about a request.
 func (f fact) chance() float64 {
 	switch {
 	case slices.Contains(users, f.subject) && (f.verb == exists || f.verb == isEnabled):

@@ -36,7 +36,8 @@ type bucket struct {
 	// such a write may have lost power before it updated the container, or was assigned no update.
 	failedOnMajority []string
 	queuedRows       []string // by key; see noteQueuedRows
-	// unqueued holds the keys of failed writes whose expiry time may be missing from the expirer's queue. A lost disk may have had the only row.
+	// unqueued holds the keys of failed writes whose expiry time may be missing from the expirer's queue.
+	// A lost disk may have had the only row.
 	// With erasure coding, the nodes that have stored one may not be those that were to update the queue.
 	unqueued    []string
 	failedWrite bool          // a write has had no definite outcome

@@ -174,7 +174,8 @@
 //     order unless the key's timestamp has changed between them.
 //   - events/delayed: A working target waits more than a minute in a healthy cluster, also if one proxy cannot reach it. Or it
 //     waits more than 15 seconds although only its response to another event is missing, or a queue is not empty in the end.
-//   - managed/…, iam/…, apply/…, replication/…, access/…: See the packages managed, iam, apply, replication and credentials.
+//   - managed/…, iam/…, apply/…, replication/…, access/…: See the packages managed, iam, apply,
+//     replication and credentials.
 //   - healed …, shards/…, suffix hashes/… and other checks of the disks: See package check.
 //   - no leak/unread: A pooled connection has an unread response.
 //
