@@ -17,7 +17,7 @@ func accessBugs() []Mutant {
 			Edit{"impl/access/decide.go", "v := d.byPolicies(effects); !v.Allowed() {", "v := d.byPolicies(effects); !v.Allowed() && !owner {"}),
 		foundBy("access", "bucket-acl-opens-private-object", "the read ACL of a bucket opens an object that was uploaded as private", "access/disclosed",
 			Edit{"impl/access/private.go", "|| allowedWithoutACL() {", "|| allowedWithoutACL != nil {"}),
-		foundBy("access", "unread-policy-allows", "a bucket whose settings cannot be read counts as one without a policy", "",
+		foundBy("access", "unread-policy-allows", "a bucket whose settings cannot be read counts as one without a policy", "access/disclosed",
 			Edit{"impl/access/decide.go", "	bucket, err := d.facts.Bucket(e.On)\n	switch {", "	bucket, err := d.facts.Bucket(e.On)\nerr = nil\n	switch {"}),
 		foundBy("access", "token-outlives-key", "a Swift token works after its tempauth user has got another key", "access/not-revoked",
 			Edit{"impl/middleware/tempauth/users.go", `u.secret + " " + u.allGroups`, "u.allGroups"}),

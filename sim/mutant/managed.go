@@ -11,7 +11,7 @@ func managedBugs() []Mutant {
 			Edit{"impl/cluster/lineage.go", "return n.ID != 0 && (key == n.AgentKey || key == n.Key && d.Upgrading())", "return key == n.AgentKey || key == n.Key"},
 			Edit{"impl/cluster/lineage.go", "return d.Format == 1 || d.Keys == KeysListed }", "return true }"},
 			Edit{"impl/cluster/agent/server.go", "Get(lineageHeader) != doc.Stamp() {", "Get(lineageHeader) == \"\" {"}),
-		foundWith("managed", "change=join", "managed-displaced-replica-stops-voting", "a replica stops voting before its successor can, so one failure during a rebalance is an outage", "",
+		foundWith("managed", "change=join", "managed-displaced-replica-stops-voting", "a replica stops voting before its successor can, so one failure during a rebalance is an outage", "available/error",
 			Edit{"impl/lib/caspaxos/substitutes.go", "if !slices.Contains(primaries, m.ID) && usable(m.ID) {", "if !slices.Contains(primaries, m.ID) && usable(m.ID) && m.ID < 0 {"}),
 		foundBy("default", "managed-repair-drops-voter", "self-repair takes a device out of the ring before its successors vote, so its return does not end the risk of an outage", "available/error",
 			Edit{"impl/cluster/reconcile/hold.go", "r.targets[i].Hold = hold", "r.targets[i].Hold = hold[:0]"}),

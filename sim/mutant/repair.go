@@ -55,7 +55,7 @@ func repairBugs() []Mutant {
 			Edit{"impl/db/replicator/database.go", "	need := len(results)\n", "	need := min(1, len(results))\n"}),
 		foundByBackend("rows", "database-lock-removed-first", "the removal of a handoff's database deletes the pending rows of one that is created meanwhile", "copies/lost",
 			Edit{"impl/db/store/lifecycle.go", "		if e.Name() != lockName {\n", "		if e.Name() != \"\" {\n"}),
-		foundByBackend("rows", "refused-rows-counted-as-sent", "container rows that a replica rejected because its disk was full are not sent again", "",
+		foundByBackend("rows", "refused-rows-counted-as-sent", "container rows that a replica rejected because its disk was full are not sent again", "copies/lost",
 			Edit{"impl/db/replicator/peer.go", "		if !x.send(ctx, 0, \"merge_items\", items, x.info.ID) {\n			return false\n		}\n",
 				"		_ = x.send(ctx, 0, \"merge_items\", items, x.info.ID)\n"}),
 		// Each side sends its metadata to the other, so both directions must be broken.

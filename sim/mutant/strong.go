@@ -7,7 +7,7 @@ func strongBugs() []Mutant {
 			Edit{"impl/proxy/strong_object.go", "		if !c.isOrdered() {", "		if len(fanout.Votes(results)) >= 2 {\n			return true\n		}\n		if !c.isOrdered() {"}),
 		inCases("mode=beyond consistency=strong features=listings", "strong-no-write-back", "a read returns a write that only a minority has, without writing it back",
 			Edit{"impl/proxy/fanout/strong.go", "	return s.inAnyRound(current, state, quorum.Stable)\n", "	return true\n"}),
-		foundWith("general", "length=short operator=disk mode=beyond consistency=strong features=listings", "strong-emptied-disk-votes", "an emptied disk votes as if nothing had been written", "",
+		foundWith("general", "length=short operator=disk mode=beyond consistency=strong features=listings", "strong-emptied-disk-votes", "an emptied disk votes as if nothing had been written", "strong/linearizable",
 			Edit{"impl/lib/quorum/quorum.go", "if v.Config == first.Config && matches(v) {", "if (v.Config == first.Config || v.Config == \"\") && matches(v) {"},
 			Edit{"impl/lib/quorum/quorum.go", "range votes[i:] {", "range votes[i-i:] {"}),
 		foundBy("continuous", "strong-listing-ignores-tombstones", "a listing shows a deleted object that one replica still has", "strong/linearizable",
