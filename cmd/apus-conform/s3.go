@@ -76,7 +76,8 @@ func runS3(ctx context.Context, o s3Options) (int, error) {
 			return exitCannotRun, err
 		}
 	}
-	t := &target.Target{Owner: o.owner, Stranger: o.stranger, Guest: o.guest, Region: o.region, Client: o.client(), Dial: target.Dial}
+	t := &target.Target{Owner: o.owner, Stranger: o.stranger, Guest: o.guest, Region: o.region,
+		Client: o.client(), Dial: target.Dial}
 	cases := caseSet{known: s3.Cases(), offered: o.cases.Cases()}
 	return o.runAndReport(ctx, o.endpoint, cases, func(ctx context.Context, run suite.Options) ([]suite.Result, error) {
 		o.cases.Options = run

@@ -19,7 +19,9 @@ func Table() []Mutant {
 		availabilityBugs(), toolBugs(), sickDiskBugs(),
 		leakBugs(), filterBugs(), quorumBugs(), durabilityBugs(), bodyBugs(), lostWriteBugs(), lifetimeBugs(), storageBugs(), clusterBugs(), repairBugs(), repairCostBugs(),
 		containerSyncBugs(), daemonPassBugs(), votingBugs(), invariantBugs(), healthBugs(), s3Bugs(), s3LifecycleBugs(), s3ConcurrencyBugs(), ecBugs(), blindBugs(), singleCopyBugs(), shardingBugs(),
-		s3VersioningBugs(), degradedClusterBugs(), partitionPowerBugs(), sharderBugs(), generalBugs(), strongBugs(), blockChecksumBugs(), managedBugs(), iamBugs(), eventBugs(), replicationBugs(), importBugs(), applyBugs(), accessBugs(), omittedChecks(),
+		s3VersioningBugs(), degradedClusterBugs(), partitionPowerBugs(), sharderBugs(), generalBugs(), strongBugs(),
+		blockChecksumBugs(), managedBugs(), iamBugs(), eventBugs(), replicationBugs(),
+		importBugs(), applyBugs(), accessBugs(), omittedChecks(),
 	} {
 		all = append(all, group...)
 	}

@@ -56,7 +56,8 @@ func (c Change) String() string {
 func (c *Change) show(before, after any) { c.Old, c.New = oneLine(before), oneLine(after) }
 
 // phase orders changes, so that each finds what it refers to, and nothing is removed while it is in use.
-// Credentials end first and begin last, so that a run that fails in between leaves none with rights that the file does not give it.
+// Credentials end first and begin last, so that a run that fails in between gives no new key the old rights of its user.
+// A user who leaves a group or is pruned keeps its groups and policies, with their new rights, until its own phase.
 type phase int
 
 const (

@@ -57,7 +57,9 @@ func (r *reader) read() error {
 	want, all := cmp.Or(r.want, &File{}), r.want == nil
 	r.keyHolders = map[string]string{}
 	steps := []func(want *File, all bool) error{r.readTargets, r.readBuckets}
-	if all || want.Policies != nil || want.Providers != nil || want.Groups != nil || want.Users != nil || want.Roles != nil {
+	hasHolders := want.Groups != nil || want.Users != nil || want.Roles != nil
+	hasIdentities := hasHolders || want.Policies != nil || want.Providers != nil
+	if all || hasIdentities {
 		steps = append(steps, r.readPolicies, r.readProviders, r.readGroups, r.readUsers, r.readRoles)
 	}
 	for _, step := range steps {
